@@ -12,6 +12,7 @@ import { brokenLinks } from './check-links.mjs';
 import { exampleFileList, exampleMarkdown, isExampleSource } from './listings.mjs';
 import { llmsText } from './llms.mjs';
 import { PICTURE } from './markdown.mjs';
+import { addSiteLinks } from './playground-links.mjs';
 import { listFiles, readPages, safePath, stagedName } from './repository.mjs';
 import { searchData } from './search/documents.mjs';
 import { KEYWORDS_FILE, parseKeywords } from './search/keywords.mjs';
@@ -59,6 +60,7 @@ export async function buildSite(root, outDir, base) {
     write(`${outDir}/search.json`, JSON.stringify(searchData(pages, api.symbols, keywords)));
     cpSync(`${work}/api`, `${outDir}/api`, { recursive: true });
     await bundlePlayground(root, `${outDir}/playground`);
+    addSiteLinks(`${outDir}/playground/index.html`, pages, base);
     const missingCode = writeSources(root, `${outDir}/playground`).map((link) => `playground: ${link} does not exist`);
     const faults = [...missingCode, ...brokenLinks(outDir, base)];
     if (faults.length > 0) throw new Failure(`the site has broken links; correct them in the Markdown or the TSDoc:\n${faults.join('\n')}`);

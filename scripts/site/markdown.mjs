@@ -13,7 +13,7 @@ import { addressOf, resolveLink, safePath, textOf } from './repository.mjs';
  * @property {Record<string, import('./api-links.mjs').PageLinks>} apiLinks By file.
  */
 
-const LOCAL_PLAYGROUND = 'http://127.0.0.1:4280';
+export const LOCAL_PLAYGROUND = 'http://127.0.0.1:4280';
 /** Any other text in angle brackets, such as `<T>`, would be a component to Vue, and is shown as it is written. */
 const ALLOWED_HTML = /^<(?:\/?(?:details|summary|code|kbd|sub|sup|b|i|em|strong)>|br ?\/?>|details open>)/;
 const LANGUAGES = new Set([
@@ -64,7 +64,9 @@ export function markdownOptions(plan, linkedFiles) {
     const { fence } = rules;
     rules.fence = (tokens, i, ...rest) => {
       references = /** @type {Reference[] | null} */ (tokens[i].meta) ?? [];
-      return fence(tokens, i, ...rest);
+      const { info, content } = tokens[i];
+      const html = fence(tokens, i, ...rest);
+      return info === 'console' ? copyingOnlyCommands(html, content) : html;
     };
     rules.html_block = rules.html_inline = (tokens, i) =>
       tokens[i].content.replace(/<!--[^]*?-->/g, '').replace(/</g, (_, at, html) => (ALLOWED_HTML.test(html.slice(at)) ? '<' : '&lt;'));
@@ -78,6 +80,20 @@ export function markdownOptions(plan, linkedFiles) {
     attrs: { disable: true },
     codeTransformers: [linkCode],
   };
+}
+
+/**
+ * Makes the copy button of a terminal session leave out the prompts and the output. The button copies all text of the block,
+ * even hidden text, except for that of the class `vp-copy-ignore`.
+ *
+ * @param {string} html
+ * @param {string} session
+ */
+function copyingOnlyCommands(html, session) {
+  const commands = session.match(/(?<=^\$ )(?:.*\\\n)*.*/gm);
+  if (commands === null) return html;
+  const text = commands.join('\n').replaceAll('&', '&amp;').replaceAll('<', '&lt;');
+  return html.replace('<code>', () => `<span hidden>${text}</span><code class="vp-copy-ignore">`);
 }
 
 /**

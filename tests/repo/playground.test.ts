@@ -48,6 +48,51 @@ test('on a laptop, the tallest lesson shows its election message by message, wit
   assert.ok(await page.evaluate(`[...document.querySelectorAll('.time text')].some((text) => text.textContent === 'partition')`));
 });
 
+test('on a phone, a fault shows while the run is paused, with its button and the picture in view together', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  const page = await browser.open(`${await serve(t)}#election`, { width: 390, height: 844 });
+  await page.waitFor(`/healthy/.test(document.body.innerText) && document.querySelector('.play').innerText === 'Play'`);
+  await page.clickOn('[aria-label="Previous event"]');
+  for (const [member, status] of [/Writes continue[^]*n1 is down/, /cannot commit new writes[^]*n1 and n2 are down/].entries()) {
+    await page.clickOn(`.member:nth-child(${member + 1})`);
+    await page.waitFor(`document.querySelector('.faults strong').innerText === 'n${member + 1}'`);
+    await page.clickOn('.faults button');
+    await page.waitForText(status);
+  }
+  assert.equal(await page.evaluate(`document.querySelector('.play').innerText`), 'Play');
+  const [state, picture, dock] = await page.evaluate<{ top: number; bottom: number }[]>(
+    `['.state', '.time', '.dock'].map((part) => document.querySelector(part).getBoundingClientRect().toJSON())`,
+  );
+  assert.ok(state && picture && dock && state.top >= 0 && picture.bottom <= dock.top && dock.bottom <= 844);
+
+  // On a shorter screen, the picture passes behind the buttons.
+  await page.emulate({ width: 390, height: 600 });
+  await page.clickOn('.play');
+  await page.waitForText(/No leader. Writes are blocked/);
+});
+
+test('“Copy link” leads to the run with the faults of the user, and reports a clipboard that is denied', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  await browser.send('Browser.grantPermissions', { permissions: [] });
+  const page = await browser.open(`${await serve(t)}#partition`);
+  await page.waitFor(`/cannot commit new/.test(document.body.innerText) && document.querySelector('.play').innerText === 'Play'`);
+  await page.clickOn('.copy');
+  assert.doesNotMatch(await page.waitForText(/did not allow copying/), /Copied/);
+  assert.equal(await page.evaluate('location.hash'), '#partition');
+
+  // The kill comes before the lesson's only fault, and so replaces it.
+  await page.clickOn('::-p-text(Restart)');
+  await page.clickOn('.faults button');
+  await page.waitForText(/n1 is down/);
+  await browser.send('Browser.grantPermissions', { permissions: ['clipboardReadWrite', 'clipboardSanitizedWrite'] });
+  await page.clickOn('.copy');
+  await page.waitForText(/Copied/);
+  const shared = await browser.open(await page.evaluate('navigator.clipboard.readText()'));
+  assert.doesNotMatch(await shared.waitForText(/n1 is down/), /cut link/);
+});
+
 test('“Follow one write” steps through a put in the browser, and links each step to its source', async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');

@@ -94,6 +94,11 @@ export class Page {
     }
   }
 
+  /** Clicks with the mouse, so it fails to reach an element that is covered. */
+  async clickOn(selector: string): Promise<void> {
+    await this.#tab.locator(selector).click();
+  }
+
   /** Types into the element that has the focus. */
   type(text: string): Promise<void> {
     return this.#tab.keyboard.type(text);

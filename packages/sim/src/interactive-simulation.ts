@@ -37,7 +37,7 @@ export interface CheckResult {
 }
 
 export class InteractiveSimulation {
-  readonly #world: World;
+  readonly world: World;
   readonly #nemesis: Nemesis;
   readonly #history = new History();
   readonly #recorder: Recorder;
@@ -45,26 +45,26 @@ export class InteractiveSimulation {
 
   constructor({ plan, clients, guest, isWatched, faults, record }: InteractiveSimulationOptions) {
     this.#faults = [...faults];
-    this.#world = worldOf(plan, false);
-    this.#recorder = new Recorder(this.#world, this.#history, record);
-    this.#nemesis = new Nemesis(this.#world, plan);
-    for (const machine of this.#world.machines) machine.start();
+    this.world = worldOf(plan, false);
+    this.#recorder = new Recorder(this.world, this.#history, record);
+    this.#nemesis = new Nemesis(this.world, plan);
+    for (const machine of this.world.machines) machine.start();
     const random = seededRandom(plan.seed);
     let values = 0;
     for (const [index, profile] of clients.entries())
-      void new Client(index, this.#world, this.#history).run(registerActions(seededRandom(random.uint32()), () => ++values, profile));
-    if (guest) void new LeaseExpiryClient(this.#world, new Client(clients.length, this.#world, this.#history)).run(guest);
-    if (isWatched) void new WatchAllClient(this.#world, clients.length + (guest ? 1 : 0), record).run([]);
+      void new Client(index, this.world, this.#history).run(registerActions(seededRandom(random.uint32()), () => ++values, profile));
+    if (guest) void new LeaseExpiryClient(this.world, new Client(clients.length, this.world, this.#history)).run(guest);
+    if (isWatched) void new WatchAllClient(this.world, clients.length + (guest ? 1 : 0), record).run([]);
     this.#recorder.capture();
   }
 
   get nowMs(): number {
-    return this.#world.time.monotonicMs();
+    return this.world.time.monotonicMs();
   }
 
   /** A hash of the trace so far. Identical runs have the same hash. */
   get hash(): string {
-    return this.#world.trace.hash;
+    return this.world.trace.hash;
   }
 
   /** Runs the simulation until time `ms`, which must be an integer and not in the past. */
@@ -73,8 +73,8 @@ export class InteractiveSimulation {
       while ((this.#faults[0]?.atMs ?? Infinity) <= this.nowMs) this.inject(this.#faults.shift() as Fault);
       if (this.nowMs >= ms) return;
       const nextObservationMs = (Math.floor(this.nowMs / OBSERVE_INTERVAL_MS) + 1) * OBSERVE_INTERVAL_MS;
-      await this.#world.time.advance(Math.min(ms, nextObservationMs, this.#faults[0]?.atMs ?? Infinity) - this.nowMs);
-      this.#world.observeAll();
+      await this.world.time.advance(Math.min(ms, nextObservationMs, this.#faults[0]?.atMs ?? Infinity) - this.nowMs);
+      this.world.observeAll();
     }
   }
 
@@ -85,9 +85,9 @@ export class InteractiveSimulation {
   }
 
   check(): CheckResult {
-    this.#world.catchViolation(() => checkRegisters(this.#history.operations, (key) => PLAIN_KEYS.includes(key)));
+    this.world.catchViolation(() => checkRegisters(this.#history.operations, (key) => PLAIN_KEYS.includes(key)));
     const answered = this.#history.operations.filter(({ outcome }) => outcome?.kind === 'answered');
     const reads = answered.filter(({ operation }) => isReadOnly(operation)).length;
-    return { violation: this.#world.violation?.message, writes: answered.length - reads, reads };
+    return { violation: this.world.violation?.message, writes: answered.length - reads, reads };
   }
 }

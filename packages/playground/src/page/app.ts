@@ -7,6 +7,7 @@ import { Cluster, type Moment } from './cluster.ts';
 import { Legend } from './legend.ts';
 import { type FaultAction, memberActions, linkActions } from './fault-actions.ts';
 import { MAX_SPEED, type Player } from './player.ts';
+import type { SiteLinks } from './site.ts';
 import { statusLine } from './status-line.ts';
 import { Storage } from './storage.ts';
 import { Tour, type TourState } from './tour.ts';
@@ -23,7 +24,9 @@ export interface AppProps {
   readonly isNarrow: boolean;
   readonly selectedMember: number;
   readonly selectedMessage: RecordedMessage | undefined;
-  readonly isCopied: boolean;
+  /** Undefined until the user has tried to copy the link to the current scene. */
+  readonly isCopied: boolean | undefined;
+  readonly siteLinks: SiteLinks | undefined;
   readonly onLesson: (name: string) => void;
   readonly onMember: (member: number) => void;
   readonly onMessage: (message: RecordedMessage | undefined) => void;
@@ -32,12 +35,25 @@ export interface AppProps {
 }
 
 export function App(props: AppProps): ComponentChild {
-  const { heading } = props;
+  const { heading, isCopied, siteLinks } = props;
+  const chapter = siteLinks?.chapters[heading.name];
   return h(
     'div',
     {},
     h(Toolbar, props),
-    h('main', {}, h('section', { class: 'question' }, h('h1', {}, heading.question), h('p', {}, heading.description)), h(Content, props)),
+    h(
+      'main',
+      {},
+      isCopied === false &&
+        h('p', { class: 'danger', role: 'alert' }, 'The browser did not allow copying. Copy the link from the address bar.'),
+      h(
+        'section',
+        { class: 'question' },
+        h('h1', {}, heading.question),
+        h('p', {}, heading.description, ' ', chapter && h('a', { href: chapter.address }, `Chapter ${chapter.title}`)),
+      ),
+      h(Content, props),
+    ),
   );
 }
 
@@ -59,9 +75,8 @@ function Simulation(props: AppProps): ComponentChild {
   const moment = momentOf(player);
   return h(
     'div',
-    {},
-    h(Controls, props),
-    h(FaultPanel, props),
+    { class: 'simulation' },
+    h('div', { class: 'dock' }, h(Controls, props), h(FaultPanel, props)),
     h('p', { class: 'state', role: 'status' }, ...(message ? [h(Message, { ...props, message })] : statusLine(player))),
     h(Cluster, {
       ...moment,
@@ -93,21 +108,22 @@ function Simulation(props: AppProps): ComponentChild {
 
 const momentOf = ({ recording, atMs, windowMs }: Player): Moment => ({ recording, atMs, windowMs });
 
-function Toolbar({ player, lessons, heading, isCopied, onLesson, onCopy, onTheme }: AppProps): ComponentChild {
+function Toolbar({ player, lessons, heading, isCopied, siteLinks, onLesson, onCopy, onTheme }: AppProps): ComponentChild {
   const all: readonly Heading[] = lessons.some(({ name }) => name === heading.name) ? lessons : [heading, ...lessons];
   const options = all.map(({ name, title }) => h('option', { value: name, selected: name === heading.name }, title));
   return h(
     'header',
     { class: 'bar' },
     h('b', {}, 'DistroKV playground'),
+    siteLinks && h('a', { href: siteLinks.manual }, 'Manual'),
     h(
       'select',
       { 'aria-label': 'Scene', onChange: (event: Event) => onLesson((event.currentTarget as HTMLSelectElement).value) },
       ...options,
     ),
     h('span', { class: 'rest' }),
-    player.scene && h('button', { onClick: onCopy }, isCopied ? 'Copied' : 'Copy link'),
-    h('button', { onClick: onTheme }, 'Toggle theme'),
+    player.scene && h('button', { class: 'copy', onClick: onCopy }, isCopied ? 'Copied' : 'Copy link'),
+    h('button', { class: 'theme', onClick: onTheme }, 'Toggle theme'),
   );
 }
 

@@ -1,18 +1,6 @@
 // The cluster view. Each member has a row with its role, a timeline of its messages, and the tail of its Raft log.
 import { type RecordedMessage, type Recording } from '../recording.ts';
-import {
-  type LogTail,
-  type MemberCondition,
-  type Role,
-  type Timeline,
-  roleMark,
-  strokeAt,
-  tail,
-  timeline,
-  problemOf,
-  summarizeCluster,
-  type HealthSummary,
-} from '@distrokv/pictures';
+import { type LogTail, type Role, type Timeline, roleMark, strokeAt, tail, timeline } from '@distrokv/pictures';
 import type { MemberView } from '@distrokv/sim';
 import { type ComponentChild, h } from 'preact';
 import { barriersOf, nameOf } from './barriers.ts';
@@ -56,67 +44,8 @@ export function describeMember(view: MemberView | undefined): string {
   return `${view.state === 'up' ? `${view.role}, term ${view.term}` : STATE_LABELS[view.state]}${disk}`;
 }
 
-function viewsAt({ recording, atMs }: Moment): (MemberView | undefined)[] {
+export function viewsAt({ recording, atMs }: Omit<Moment, 'windowMs'>): (MemberView | undefined)[] {
   return Array.from({ length: recording.members }, (_, member) => recording.viewAt(member, atMs));
-}
-
-/** Returns the health summary that the dashboard would show at this moment. */
-export function healthAt(moment: Moment): HealthSummary {
-  const views = viewsAt(moment);
-  const members = views.flatMap((view, member): MemberCondition[] => {
-    if (view === undefined || view.state === 'not-joined') return [];
-    const name = nameOf(member);
-    const isVoter = view.role !== 'learner';
-    return [
-      {
-        name,
-        role: roleOf(view),
-        host: name,
-        peerAddress: `${name}:2380`,
-        isVoter,
-        isDiskSlow: view.disk === 'slow',
-      },
-    ];
-  });
-  const latest = Math.max(...views.map((view) => (view?.role === 'leader' && view.state === 'up' ? view.term : 0)));
-  const leader = views.findIndex((view) => view?.state === 'up' && view.role === 'leader' && view.term === latest);
-  const reachable = reachableFrom(leader, moment);
-  const seen = members.map((member): MemberCondition => {
-    const index = Number(member.name.slice(1)) - 1;
-    if (leader < 0 || index === leader) return member;
-    // A reachable member that still leads an earlier term has not yet learned that it was deposed.
-    return reachable.has(index) ? { ...member, role: member.role === 'leader' ? 'follower' : member.role } : { ...member, role: 'silent' };
-  });
-  const problems = views.flatMap((view, member) => (view?.disk === 'full' ? [problemOf('disk-full', nameOf(member))] : []));
-  return summarizeCluster({ seenFrom: 'n1', members: seen, problems, leaderlessMs: moment.atMs - lastLeaderMs(moment) });
-}
-
-/** A member counts as unreachable once the leader has received nothing from it for this long. */
-const UNREACHABLE_AFTER_MS = 1000;
-
-/**
- * Returns the members whose messages reached the leader recently. Just after an election, a member counts as reachable
- * unless the leader's last message to it was lost.
- */
-function reachableFrom(leader: number, { recording, atMs }: Moment): ReadonlySet<number> {
-  const sinceMs = atMs - UNREACHABLE_AFTER_MS;
-  const recent = recording.messages(sinceMs, atMs);
-  if ((recording.leaders.findLast((each) => each.atMs <= atMs)?.atMs ?? 0) > sinceMs) {
-    const all = Array.from({ length: recording.members }, (_, member) => member);
-    return new Set(all.filter((member) => recent.findLast(({ from, to }) => from === leader && to === member)?.lostMs === undefined));
-  }
-  const arrived = recent.filter(({ to, arrivesMs, lostMs }) => to === leader && arrivesMs <= atMs && lostMs === undefined);
-  return new Set(arrived.map(({ from }) => from));
-}
-
-/** Returns the last time that any member was leader, looking back at most 10 s. */
-function lastLeaderMs({ recording, atMs }: Moment): number {
-  let last = 0;
-  for (let member = 0; member < recording.members; member++) {
-    const interval = recording.stateIntervals(member, Math.max(0, atMs - 10_000), atMs).findLast(({ state }) => state === 'leader');
-    last = Math.max(last, interval?.toMs ?? 0);
-  }
-  return last;
 }
 
 /** Notes from these sources are drawn as markers on the timeline. */

@@ -13,6 +13,7 @@ import type { Command, Update } from '../world/protocol.ts';
 import { App, isRunning } from './app.ts';
 import { memberActions } from './fault-actions.ts';
 import { Player } from './player.ts';
+import { followTheme, siteLinks, switchTheme } from './site.ts';
 import { TourState } from './tour.ts';
 import type { RecordedMessage } from '../recording.ts';
 
@@ -20,6 +21,7 @@ const root = document.querySelector('#page') as HTMLElement;
 const style = document.createElement('style');
 style.textContent = paletteCss;
 document.head.prepend(style);
+followTheme();
 
 let worker: Worker | undefined;
 const player = new Player({ send: (command) => worker?.postMessage(command), onChange: () => (isStale = true) });
@@ -42,8 +44,8 @@ let lesson: Lesson | undefined;
 let tour: TourState | undefined;
 let heading: Heading = tourHeading;
 let [selectedMember, selectedMessage]: [number, RecordedMessage | undefined] = [0, undefined];
-/** The scene whose link was copied most recently. */
-let copied: Scene | undefined;
+/** The most recent attempt to copy a link. */
+let copying: { readonly scene: Scene; readonly hasSucceeded: boolean } | undefined;
 const invalidate = (): void => void (isStale = true);
 
 function open(next: Lesson): void {
@@ -118,13 +120,17 @@ async function openLink(): Promise<void> {
 }
 
 async function copy(): Promise<void> {
-  if (player.scene === undefined) return;
-  const isUnmodified = lesson !== undefined && player.scene.faults.length === lesson.scene.faults.length;
-  const link = isUnmodified ? (lesson as Lesson).name : await encodeLink(player.scene);
+  const { scene } = player;
+  if (scene === undefined) return;
+  const link = lesson !== undefined && JSON.stringify(scene) === JSON.stringify(lesson.scene) ? lesson.name : await encodeLink(scene);
   history.replaceState(undefined, '', `#${link}`);
-  // If the browser denies clipboard access, the user can still copy the link from the address bar.
-  await navigator.clipboard?.writeText(location.href).catch(() => {});
-  copied = player.scene;
+  try {
+    // A page that is not served securely has no clipboard at all.
+    await navigator.clipboard.writeText(location.href);
+    copying = { scene, hasSucceeded: true };
+  } catch {
+    copying = { scene, hasSucceeded: false };
+  }
   invalidate();
 }
 
@@ -143,7 +149,8 @@ function draw(): void {
     isNarrow,
     selectedMember,
     selectedMessage,
-    isCopied: copied !== undefined && copied === player.scene,
+    isCopied: copying?.scene === player.scene ? copying?.hasSucceeded : undefined,
+    siteLinks,
   };
   const handlers = {
     onLesson: (name: string): void => void (location.hash = name),
@@ -160,11 +167,6 @@ function draw(): void {
   };
   document.title = `${heading.question} · DistroKV playground`;
   render(h(App, { ...props, ...handlers }), root);
-}
-
-function switchTheme(): void {
-  const isDark = getComputedStyle(document.documentElement).colorScheme === 'dark';
-  document.documentElement.className = isDark ? 'light' : 'dark';
 }
 
 /** If the user prefers reduced motion, the page is redrawn only once per second. */
@@ -217,6 +219,8 @@ addEventListener('click', ({ detail }) => {
   if (detail > 0 && activeElement instanceof HTMLElement && /^(button|summary)$/i.test(activeElement.tagName)) activeElement.blur();
 });
 addEventListener('resize', invalidate);
+// The theme can change in another tab, or on a page from which the user comes back.
+for (const name of ['storage', 'pageshow']) addEventListener(name, followTheme);
 addEventListener('hashchange', () => void openLink());
 void openLink();
 requestAnimationFrame(frame);

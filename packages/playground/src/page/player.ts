@@ -162,7 +162,8 @@ export class Player {
     const isHeld = this.closeUp?.toMs === this.atMs;
     this.#changedMs = Math.min(this.#changedMs, this.atMs);
     if (this.scene && this.isPlaying && !this.isInPast) return this.#options.send({ kind: 'inject-now', fault });
-    const atMs = Math.ceil(this.atMs);
+    // A fault happens at a whole millisecond, and shows only if the playhead is there too.
+    const atMs = (this.atMs = Math.ceil(this.atMs));
     // A replay runs to its end without further commands.
     if (this.scene) this.#requestedMs = atMs;
     this.isComplete = false;

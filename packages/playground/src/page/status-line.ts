@@ -1,8 +1,8 @@
 // The line above the timeline.
-import { type Span, plainText } from '@distrokv/pictures';
+import type { Span } from '@distrokv/pictures';
 import { type ComponentChild, h } from 'preact';
-import { healthAt } from './cluster.ts';
 import type { Player } from './player.ts';
+import { statusAt } from './status.ts';
 
 /** Summarizes the cluster's health at the playhead, or shows progress while the simulation catches up with it. */
 export function statusLine(player: Player): ComponentChild[] {
@@ -12,8 +12,8 @@ export function statusLine(player: Player): ComponentChild[] {
   // The members of a run that breaks a guarantee often look healthy.
   if (player.checkResult.violation !== undefined)
     return [h('strong', { class: 'danger' }, 'This run violates a guarantee.'), ' The checker’s report is below the timeline.'];
-  const { headline, detail } = healthAt(player);
-  return [h('strong', {}, ...headline.map(span)), ' ', plainText(detail)];
+  const { headline, detail } = statusAt(player);
+  return [h('strong', {}, ...headline.map(span)), ' ', detail];
 }
 
 function span({ text, tone }: Span): ComponentChild | string {

@@ -92,6 +92,11 @@ export function Tour(props: TourProps): ComponentChild {
   );
 }
 
+/** On a phone, the steps are one row that scrolls. */
+function reveal(step: HTMLElement | null): void {
+  step?.closest('ol')?.scrollTo({ left: step.offsetLeft - step.offsetWidth });
+}
+
 function StepList({ tour }: TourProps): ComponentChild {
   const { steps, index } = tour;
   return h(
@@ -103,7 +108,11 @@ function StepList({ tour }: TourProps): ComponentChild {
       'ol',
       {},
       ...steps.map(({ label }, i) =>
-        h('li', {}, h('button', { 'aria-current': i === index && 'step', onClick: () => tour.goTo(i) }, label)),
+        h(
+          'li',
+          {},
+          h('button', { 'aria-current': i === index && 'step', ref: i === index ? reveal : null, onClick: () => tour.goTo(i) }, label),
+        ),
       ),
     ),
   );

@@ -2,7 +2,7 @@
 // and find-scene.ts searches for a run in which they all hold. Members are counted from 0 here, so n1 is member 0.
 import { plainText } from '@distrokv/pictures';
 import type { MemberView } from '@distrokv/sim';
-import { healthAt } from '../page/cluster.ts';
+import { statusAt } from '../page/status.ts';
 import type { Lesson } from '../scenes/lessons.ts';
 import { candidatesByTerm, lastFaultMs, noteMs, termAt } from './recording-queries.ts';
 import { SceneRunner } from './scene-runner.ts';
@@ -109,7 +109,7 @@ const partition: LessonClaims = {
     'The leader and one follower are partitioned': (run, fromMs) =>
       faultMs(run) > fromMs && minorityOf(run).length === 2 && minorityOf(run).includes(electionOf(run, 1).member),
     'partitioned from the other three members': (run) => {
-      const { headline } = healthAt({ recording: run.recording, atMs: electionOf(run, 2).atMs + 100, windowMs: 0 });
+      const { headline } = statusAt({ recording: run.recording, atMs: electionOf(run, 2).atMs + 100 });
       return !plainText(headline).includes('healthy');
     },
     'Clients write to both sides': (run) =>

@@ -72,6 +72,18 @@ test('injecting a fault in the past gives the same recording as scheduling it fr
   assert.ok(changed.updates.every(({ kind }) => kind !== 'error'));
 });
 
+test('a fault at the present moment discards the later faults of the scene, as its link does', async () => {
+  await preloadServer();
+  const setting = { seed: 7, members: 3 };
+  const kill: Fault = { kind: 'kill', atMs: 2000, machine: 0, downMs: 1e9 };
+  const [changed, shared] = [new Page(), new Page()];
+  await changed.execute({ kind: 'open', scene: { setting, faults: [{ ...kill, atMs: 2200, machine: 1 }] }, toMs: 2000 });
+  await changed.execute({ kind: 'inject-now', fault: kill }, { kind: 'run', toMs: 2500 });
+  await shared.execute({ kind: 'open', scene: { setting, faults: [kill] }, toMs: 2500 });
+  assert.deepEqual(changed.player.scene, shared.player.scene);
+  assert.deepEqual(changed.contents, shared.contents);
+});
+
 const killAt = (atMs: number, machine: number): Fault => ({ kind: 'kill', atMs, machine, downMs: 400 });
 
 function planWith(features: Plan['features'], ...faults: Fault[]): Plan {

@@ -169,7 +169,8 @@ export class SimulationController {
     this.#postEvents();
     const earlier = { ...before, faults: before.faults.filter(({ atMs }) => atMs <= fault.atMs) };
     this.#scene = { ...earlier, faults: [...earlier.faults, fault] };
-    const isNow = this.#simulation.nowMs === fault.atMs && this.#pending === undefined;
+    // The running simulation would still inject the later faults, which the new scene no longer has.
+    const isNow = this.#simulation.nowMs === fault.atMs && this.#pending === undefined && earlier.faults.length === before.faults.length;
     if (isNow) {
       this.#simulation.inject(fault);
       this.#toMs = fault.atMs;

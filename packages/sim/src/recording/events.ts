@@ -9,6 +9,12 @@ export interface MemberView {
   readonly state: 'not-joined' | 'down' | 'starting' | 'up' | 'paused' | 'retired';
   readonly role: 'leader' | 'follower' | 'pre-candidate' | 'candidate' | 'learner';
   readonly term: number;
+  /** The member's ID, which changes when it rejoins. Recording files of earlier releases lack this field and the next two. */
+  readonly id?: string;
+  /** The IDs of the voters that the member knows. During a change of membership, a second list has the old voters. */
+  readonly voters?: readonly (readonly string[])[];
+  /** Whether the member has applied a NOSPACE alarm, which makes it reject puts. */
+  readonly hasSpaceAlarm?: boolean;
   readonly last: number;
   readonly onDisk: number;
   readonly commit: number;

@@ -1,5 +1,7 @@
 // Captures the observable state of a machine as a `MemberView`.
 import { type LogIndex, hex } from '@distrokv/base';
+import { etcdserverpb as pb } from '@distrokv/proto';
+import type { Configuration } from '@distrokv/raft';
 import type { Machine } from '../world/machine.ts';
 import type { Running } from '../world/process.ts';
 import type { MemberView, TableView } from './events.ts';
@@ -35,6 +37,9 @@ export function viewOf(machine: Machine, previous: MemberView | undefined, sentT
     state,
     role: roleOf(running),
     term,
+    id: String(member.id),
+    voters: votersOf(member.raft.configuration),
+    hasSpaceAlarm: storage.store.alarms.has(pb.AlarmType.NOSPACE),
     last: lastIndex,
     onDisk,
     commit,
@@ -68,6 +73,17 @@ const EMPTY_VIEW: MemberView = {
 
 function roleOf({ member: { raft } }: Running): MemberView['role'] {
   return raft.role === 'follower' && !raft.configuration.voters.includes(raft.id) ? 'learner' : raft.role;
+}
+
+const votersByConfiguration = new WeakMap<Configuration, NonNullable<MemberView['voters']>>();
+
+/** Returns the same lists for the same configuration, so that views can be compared by identity. */
+function votersOf(configuration: Configuration): NonNullable<MemberView['voters']> {
+  const lists =
+    votersByConfiguration.get(configuration) ??
+    [configuration.voters, configuration.outgoing].filter((ids) => ids.length > 0).map((ids) => ids.map(String));
+  votersByConfiguration.set(configuration, lists);
+  return lists;
 }
 
 /** Returns `previous` itself if nothing has changed, so that views can be compared by identity. */
