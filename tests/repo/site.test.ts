@@ -63,6 +63,68 @@ test('a reader searches, follows a result and a method, and runs the playground,
   );
 });
 
+for (const width of [1280, 390])
+  test(`a reader goes from a chapter to the playground and back in the same theme, at a width of ${width}`, async (t) => {
+    await using browser = Browser.start();
+    if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+    const page = await browser.open(`${site}docs/course/12-production.html`, { width });
+    const scheme = 'getComputedStyle(document.documentElement).colorScheme';
+    await page.waitFor(isInteractive);
+    if (width === 390) await page.clickOn('.VPNavBarHamburger');
+    await page.clickOn(`${width === 390 ? '.VPNavScreen' : '.VPNavBarAppearance'} .VPSwitchAppearance`);
+    if (width === 390) await page.clickOn('.VPNavBarHamburger');
+    await page.waitFor(`${scheme} === 'dark' && document.querySelector('.VPNavScreen') === null`);
+
+    const link = '.vp-doc a[href$="playground/#partition"]';
+    await page.load(() => page.clickOn(link));
+    await page.waitForText(/n1 still leads, but cannot commit/);
+    assert.equal(await page.evaluate(scheme), 'dark');
+    await page.clickOn('.theme');
+    await page.load(() => page.clickOn('.question a'));
+    await page.waitFor(isInteractive);
+    assert.equal(await page.evaluate(scheme), 'light');
+    const headingAbove = `[...document.querySelectorAll('.vp-doc :is(h1, h2, h3), ${link}')].find((_, i, all) => all[i + 1]?.matches('a'))`;
+    assert.equal(
+      await page.evaluate('location.href'),
+      `${site}docs/course/12-production.html#${await page.evaluate<string>(`${headingAbove}.id`)}`,
+    );
+
+    await page.load(() => page.clickOn(link));
+    await page.load(() => page.clickOn('.bar a'));
+    assert.equal(await page.evaluate('location.href'), `${site}docs/`);
+  });
+
+test('every lesson links to a section of the course', async () => {
+  const { lessons } = await load<{ lessons: { name: string }[] }>('../packages/playground/dist/index.js');
+  const { chapters } = JSON.parse(/id="site-links">(.*)<\/script>/.exec(read('playground/index.html'))?.[1] ?? '') as {
+    chapters: Record<string, { address: string }>;
+  };
+  assert.deepEqual(Object.keys(chapters).sort(), ['write', ...lessons.map(({ name }) => name)].sort());
+  for (const { address } of Object.values(chapters)) {
+    const [file = '', anchor] = address.slice(BASE.length).split('#');
+    assert.ok(read(file).includes(`id="${anchor}"`), address);
+  }
+});
+
+test('a reload keeps the place in a guide, and the copy of a terminal session has only its commands', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  await browser.send('Browser.grantPermissions', { permissions: ['clipboardReadWrite', 'clipboardSanitizedWrite'] });
+  const page = await browser.open(site);
+  const settled = `new Promise((resolve) => { let frames = 10; (function next() { frames-- > 0 ? requestAnimationFrame(next) : resolve() })() })`;
+  for (const address of ['docs/guides/typescript.html#handle-errors', 'docs/guides/monitoring-jobs.html']) {
+    await page.navigate(site + address);
+    await page.waitFor(isInteractive);
+    await page.evaluate(`${settled}.then(() => scrollTo(0, 1234))`);
+    await page.load(() => page.evaluate('setTimeout(() => location.reload())'));
+    await page.waitFor(isInteractive);
+    assert.equal(await page.evaluate(`${settled}.then(() => scrollY)`), 1234, address);
+  }
+  await page.clickOn('.language-console .copy');
+  await page.waitFor(`document.querySelector('.copied') !== null`);
+  assert.equal(await page.evaluate('navigator.clipboard.readText()'), 'distrokv queue jobs queues/mails');
+});
+
 test('pages with wide tables, pictures and code fit a phone', async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
@@ -99,6 +161,13 @@ test('the search has the right page among its first three results', async () => 
     const found = search(question).map(({ address }) => address);
     assert.match(found.slice(0, 3).join(' '), page, question);
   }
+  for (const [query, first] of Object.entries({
+    'kv.get': /Space\.html#get$/,
+    'kv.list': /Space\.html#list$/,
+    'client.get': /Client\.html#get$/,
+    'connection refused': /troubleshooting\.html#a-client-cannot-connect$/,
+  }))
+    assert.match(search(query)[0]?.address ?? '', first, query);
   for (const query of ['', 'how do I', '(*[', 'qqqqzzzz']) assert.deepEqual(search(query), [], query);
 });
 

@@ -27,6 +27,8 @@ const COVERAGE = 0.3;
 const MAX_TERMS = 16;
 const MAX_PAGES = 10;
 const EXCERPT_WORDS = 28;
+/** The types whose methods an application calls most, such as those of `kv`. */
+const MAIN_TYPES = /^(Space|Store)\./;
 
 const OPTIONS = { fields: ['terms'], tokenize: (/** @type {string} */ terms) => terms.split(' ') };
 
@@ -179,7 +181,8 @@ function phraseShare(terms, { heading, text }) {
 function namedSymbols(names, query) {
   const [, path, last] = /^((?:\w+\.)?(\w+))(?:\(.*)?$/.exec(query.trim().toLowerCase()) ?? [];
   /** @param {Name} each */
-  const rank = ({ title, module }) => Number(title.toLowerCase() !== path) + 2 * Number(module !== 'distrokv');
+  const rank = ({ title, module }) =>
+    4 * Number(module !== 'distrokv') + 2 * Number(title.toLowerCase() !== path) + Number(!MAIN_TYPES.test(title));
   return names
     .filter(({ name }) => name.toLowerCase() === last)
     .sort((a, b) => rank(a) - rank(b))

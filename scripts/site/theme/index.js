@@ -2,6 +2,7 @@
 import { useData } from 'vitepress';
 import DefaultTheme from 'vitepress/theme';
 import { h, onMounted, watch } from 'vue';
+import { keepPlace } from './keep-place.js';
 import SearchDialog from './search-dialog.vue';
 import './style.css';
 
@@ -14,6 +15,7 @@ const Layout = {
       localStorage.setItem('tsd-theme', isSystems ? 'os' : dark ? 'dark' : 'light');
     };
     onMounted(() => watch(isDark, share, { immediate: true }));
+    onMounted(keepPlace);
     return () => h(DefaultTheme.Layout, null, { 'nav-bar-content-before': () => h(SearchDialog) });
   },
 };
