@@ -194,3 +194,32 @@ test('the dashboard lists every state in pages, names the job that blocks a grou
   assert.deepEqual(ran, [running, ...Array.from({ length: 11 }, (_, i) => `follower-${11 + i}`)]);
   assert.equal(await kv.count({ prefix: 'hooks/' }), 0);
 });
+
+test('the dashboard shows the steps of a job, and runs, retries and cancels it', { timeout: HANG_MS }, async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints, { onWarning: () => undefined });
+  const orders = kv.queue('queues/orders', text, { steps: true });
+  const id = await orders.send('order 7', { group: 'ada' });
+  const worker = orders.work(async (order, job) => {
+    await job.step('charge', () => MARKUP);
+    await job.receive('rating', { timeout: '1d' });
+    throw new PermanentError(`${order} has no rating`);
+  });
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#queues/queues/orders`);
+  await page.waitForText(/Group ada waits for job [^]*Delayed jobs[^]*Continues at/);
+  await page.evaluate(`document.querySelector('[aria-label="Delayed jobs"] summary').click()`);
+  await page.waitForText(/charge: "<img src onerror=alert\(1\)>"\s+rating: waits for its message until/);
+  await saveScreenshot(page, 'queue-steps');
+  await clickButton(page, 'Run now');
+  await page.waitForText(/Dead jobs[^]*order 7 has no rating/);
+  await worker[Symbol.asyncDispose]();
+  await clickButton(page, 'Retry');
+  await page.waitForText(/1\s+Waiting[^]*No dead jobs/);
+  assert.equal((await orders.get(id))?.steps?.length, 2);
+  await clickButton(page, 'Cancel job');
+  await clickButton(page, 'Delete the job');
+  await waitUntil('the job and its steps are deleted', async () => (await kv.count({ prefix: 'queues/' })) === 0);
+});

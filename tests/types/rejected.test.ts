@@ -1,4 +1,4 @@
-// Checks that mistakes with indexes and schemas do not compile, and that their correct neighbors do.
+// Checks that mistakes with indexes, schemas and steps do not compile, and that their correct neighbors do.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { repository } from '../support/cluster.ts';
@@ -13,7 +13,8 @@ declare const schema: StandardSchemaV1<{ title: string; status?: Task['status'];
 declare const link: StandardSchemaV1<{ url: string }, { url: URL }>;
 declare const untyped: StandardSchemaV1<unknown, Task>;
 const [space, due] = [kv.space('tasks/', json(schema)), new Date()];
-const tasks = indexed(space, { version: 1, indexes: { due: { key: (task) => [task.status, task.due], unique: true } } });`.split('\n');
+const tasks = indexed(space, { version: 1, indexes: { due: { key: (task) => [task.status, task.due], unique: true } } });
+const flows = kv.queue('flows', text, { steps: true, messages: { rating: json<number>() } });`.split('\n');
 
 /** Each row is a statement, and a part of the compiler's error, if it must have one. */
 const ROWS: readonly (readonly [code: string, error?: string])[] = [
@@ -45,6 +46,14 @@ const ROWS: readonly (readonly [code: string, error?: string])[] = [
   ["kv.space('links/', strict(link, { encode: ({ url }) => ({ url: url.href }) })).set('a', { url: new URL('') });"],
   ["kv.space('links/', strict(link, { encode: ({ url }) => ({ url: url.href }) })).set('a', { url: '' });", 'URL'],
   ["strict({} as StandardSchemaV1<['y' | 'n'], boolean>, { encode: (is) => [is ? 'y' : 'n'] });"],
+  ["flows.work(async (_, job) => (await job.step('a', async () => ({ n: [1] }))).n[0]?.toFixed());"],
+  ["flows.work(async (_, job) => job.transaction('a', async (tx) => tx.set('a', 'b')));"],
+  ["flows.work(async (_, job) => job.step('a', () => ({ due })));", 'Date'],
+  ["flows.work(async (_, job) => (await job.receive('rating', { timeout: '1d' }))?.toFixed());"],
+  ["flows.work(async (_, job) => job.receive('ratng', { timeout: '1d' }));", 'ratng'],
+  ["flows.notify('id', 'rating', 'five');", 'number'],
+  ["kv.transaction((tx) => tx.notify(flows, tx.send(flows, ''), 'rating', 'five'));", 'number'],
+  ["kv.queue('plain', text).work((_, job) => job.sleep('a', '1s'));", 'sleep'],
   ['strict(link);', 'not assignable'],
   ['strict(link, { encode: (value) => value });', 'URL'],
 ];

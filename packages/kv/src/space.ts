@@ -4,7 +4,7 @@ import type { Call, Guard } from './call.ts';
 import type { Codec } from './codecs/codec.ts';
 import type { KvError } from './errors.ts';
 import type { JobListOptions } from './queue/inspect-types.ts';
-import type { JobState, JobStatus, QueueMethods, SendOptions } from './queue/types.ts';
+import type { DeadJob, Job, JobState, JobStatus, MessageTarget, QueueMethods, SendOptions, Worker, WorkerSettings } from './queue/types.ts';
 import type { Ttl } from './ttl.ts';
 
 /** The key prefix of a space. A string must end in a slash, because `users` would also match `users-old/…`. */
@@ -452,8 +452,17 @@ export interface Transaction<V, K = string, In = never> {
    * Enqueues a job if, and only if, the transaction commits. The queue must belong to the same store. Where
    * {@link Queue.send} would reject with `conflict`, the transaction does, and writes nothing. With an `onDuplicate` other than
    * `ignore`, each job counts as up to four keys read.
+   *
+   * @returns The ID of the job. A generated one differs each time that the transaction's function runs.
    */
-  send<T, R = unknown>(queue: Queue<T, R>, value: NoInfer<T>, options?: SendOptions): void;
+  send<T, R = unknown>(queue: Queue<T, R>, value: NoInfer<T>, options?: SendOptions): string;
+  /**
+   * Like {@link Queue.cancel}, if the transaction commits. It counts as two keys read. Afterward, the transaction may send a new
+   * job with this ID. Any other combination with a `send`, `cancel` or `notify` of the same job is a `TypeError`.
+   */
+  cancel<T, R = unknown>(queue: Queue<T, R>, id: string): Promise<boolean>;
+  /** Like {@link StepQueue.notify}, if the transaction commits. It counts as up to four keys read. */
+  notify<M, N extends keyof M & string>(queue: MessageTarget<M>, id: string, name: N, value: NoInfer<M[N]>): Promise<boolean>;
   /**
    * Returns a handle to the same transaction in another space of the same store.
    *
@@ -527,6 +536,21 @@ export interface Live<K, V> extends ReadonlyMap<K, V>, AsyncDisposable {
  */
 export interface Queue<T, R = unknown> extends QueueMethods<T, R> {
   /**
+   * Starts a worker, which keeps the process alive until it is stopped. Any number of workers can serve one queue.
+   *
+   * If `handler` returns, the job is done. If it throws, the job is retried until its attempts are used up, unless the
+   * error is a {@link PermanentError} or a {@link PostponeError}. A job can run more than once, so make the handler idempotent.
+   *
+   * @example
+   * ```ts
+   * import { text } from 'distrokv';
+   *
+   * const emails = kv.queue('queues/emails', text);
+   * emails.work(async (address, job) => console.log(address, job.attempt), { concurrency: 4 });
+   * ```
+   */
+  work(handler: (value: T, job: Required<Job>) => R | Promise<R>, options?: WorkOptions<T>): Worker;
+  /**
    * Lists the jobs in a state. Waiting and delayed jobs are ordered by priority and then by due time, and the others by
    * ID. Each `page` is read at one revision. A loop is not a snapshot: a job whose state changes meanwhile may be missing or
    * appear twice.
@@ -545,4 +569,15 @@ export interface Queue<T, R = unknown> extends QueueMethods<T, R> {
   list<Stub = false>(state: JobState, options?: JobListOptions): ListingOf<JobStatus<T>, Stub>;
   /** The dead-letter space: the values of the dead jobs, by job ID. Use it to watch for them or to delete them all. */
   readonly dead: Space<T>;
+}
+
+/** Options for {@link Queue.work}. */
+export interface WorkOptions<T = unknown> extends WorkerSettings<T> {
+  /**
+   * Runs in the transaction that makes a job dead, whatever the cause, so the job is dead if and only if these writes are
+   * applied. Like the function of any transaction, it can run more than once. Pass it to every worker.
+   *
+   * If it throws or exceeds the worker's `timeout`, the job is delayed for 30 seconds, and then only this function runs again.
+   */
+  readonly onDead?: { method(tx: Transaction<string>, job: DeadJob<T>): unknown }['method'] | undefined;
 }

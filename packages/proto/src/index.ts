@@ -18,6 +18,7 @@ export * from './recipes/queue-nesting.ts';
 export * from './recipes/queue-reading.ts';
 export * from './recipes/queue-records.ts';
 export * from './recipes/queue-search.ts';
+export * from './recipes/queue-trail.ts';
 export * from './recipes/txn-builders.ts';
 export * from './recipes/wait-queue.ts';
 export { fileDescriptors, type FileDescriptor } from './generated/descriptors.ts';

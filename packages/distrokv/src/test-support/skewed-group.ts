@@ -1,12 +1,12 @@
 // A group of the queue `q` whose senders' clocks disagree, so that its keys are not in the order of its jobs.
 import type { Client } from '@distrokv/client';
 import { connect, text } from '@distrokv/kv';
-import { QueueKeys } from '@distrokv/proto';
+import { GROUP_LANE, QueueKeys } from '@distrokv/proto';
 import { waitUntil } from './wait-until.ts';
 
 /** The ID is one character, and the keys sort like the IDs. */
 export function groupedKey(id: string): Uint8Array {
-  return new QueueKeys('q').groupedTodo(id, { name: 'ada', turn: '0' }, id.charCodeAt(0)).key;
+  return new QueueKeys('q').groupedTodo(id, GROUP_LANE, { name: 'ada', turn: '0' }, id.charCodeAt(0)).key;
 }
 
 export async function sendInOrder(client: Client, ids: string): Promise<void> {

@@ -47,7 +47,7 @@ const TRANSACTION_CALLS: EachMethod<Transaction<unknown>, Access> = {
   },
   get: { read: (space, key) => space.transaction((tx) => tx.get(key)) },
   list: { read: (space, key) => space.transaction(async (tx) => new Map(await tx.list()).get(key)) },
-  ...{ increment: null, send: null, delete: null, in: null },
+  ...{ increment: null, send: null, cancel: null, notify: null, delete: null, in: null },
 };
 
 export const ACCESSES = [SPACE_CALLS, TRANSACTION_CALLS].flatMap((table, i) =>

@@ -11,7 +11,15 @@ async function sendDead({ until }: Fixture, queue: Queue<string>, ids: readonly 
   for (const id of ids) await until(async () => (await queue.get(id))?.state === 'dead');
 }
 
-for (const name of QUEUE_FOLDERS.flatMap((folder) => [`q/${folder}`, `q/${folder}/eu`]))
+const NAMES = QUEUE_FOLDERS.flatMap((folder) => [`q/${folder}`, `q/${folder}/eu`]);
+const isReserved = (name: string): boolean => /_trail|dead-steps/.test(name);
+
+test('no queue can lie in the folders of steps', async (t) => {
+  const { kv } = await setUp(t);
+  for (const name of NAMES.filter(isReserved)) assert.throws(() => kv.queue(name, text), /choose another name/);
+});
+
+for (const name of NAMES.filter((each) => !isReserved(each)))
   test(`the queue q neither reports nor changes the keys of the queue ${name}`, async (t) => {
     const fixture = await setUp(t);
     const { kv, admin, advance } = fixture;

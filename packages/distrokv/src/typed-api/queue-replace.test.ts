@@ -33,7 +33,7 @@ test('a transaction follows up a running job, or rejects and writes nothing', as
   const save = (value: string, options: SendOptions): Promise<void> =>
     kv.transaction(async (tx) => {
       tx.set('page', value);
-      return tx.send(queue, value, { id: 'page', ...options });
+      tx.send(queue, value, { id: 'page', ...options });
     });
   queue.work((value) => runs.push(value) && mayEnd.promise, { concurrency: 2 });
   await save('first', { onDuplicate: 'throw' });

@@ -1,20 +1,34 @@
 // The space `NAME/dead/` of a queue. Deleting its jobs also deletes the reasons of their failures, in order with other calls on them.
+// With steps, it is `NAME/dead-steps/`. Each such job has keys in ranges that also hold unfinished jobs, so it is deleted on its own.
 import { quote } from '@distrokv/base';
-import { QueueKeys, nestedIds, readFailure, readerAtOneRevision } from '@distrokv/proto';
-import type { Call } from '../call.ts';
+import { QueueKeys, nestedIds, rangePages, readFailure, readerAtOneRevision, removalOf } from '@distrokv/proto';
+import type { Call, Guard } from '../call.ts';
 import { bytes } from '../codecs/bytes.ts';
 import type { Codec } from '../codecs/codec.ts';
-import { KvError } from '../errors.ts';
+import { KvError, throwAfterEffect } from '../errors.ts';
 import { type Range, singleKeyRange } from '../key-range.ts';
 import type { Session } from '../session.ts';
-import type { Space } from '../space.ts';
-import { type Condition, nothingNewer } from '../spaces/commit.ts';
+import type { Bounds, Space } from '../space.ts';
+import { type Condition, checkClaim, claimConditions, commit, nothingNewer } from '../spaces/commit.ts';
 import { type Namespace, namespaceOf } from '../spaces/namespace.ts';
-import { type Companions, clear, remove } from '../spaces/writes.ts';
-import { sourceOf, untilNotCompacted } from './find-job.ts';
+import { type Companions, checkClear, clear, conditionsOfDelete, remove } from '../spaces/writes.ts';
+import { asOneOperation } from './enqueue.ts';
+import { type StoredJob, findJob, sourceOf, untilNotCompacted } from './find-job.ts';
+import { type Plan, planOf } from './requests.ts';
+
+/** How many dead jobs are read, and then deleted, at once. */
+export const DELETION_BATCH_JOBS = 20;
+
+const spacesWithSteps = new WeakSet<object>();
+
+/** Throws a TypeError if deleting one key of this space would leave the rest of its job behind. */
+export function checkPlainDeletion(ns: object): void {
+  if (spacesWithSteps.has(ns)) throw new TypeError('delete: that would leave the steps of the dead job behind; call tx.cancel(queue, id)');
+}
 
 /** `root` is the root space of the session's store. */
 export function deadLetters<T>(session: Session, root: Space<string>, keys: QueueKeys, values: Codec<T>): Space<T> {
+  if (keys.hasSteps) return deadLettersWithSteps(session, root, keys, values);
   const dead = root.space(`${keys.name}/dead/`, values);
   const folder = (name: string): Namespace<unknown, string> => namespaceOf<unknown, string>(root.space(`${keys.name}/${name}/`, bytes));
   const jobs = namespaceOf(dead);
@@ -26,6 +40,67 @@ export function deadLetters<T>(session: Session, root: Space<string>, keys: Queu
   dead.delete = (id, options = {}) => session.accept(() => remove(jobs, id, options, companions));
   dead.clear = (bounds, options = {}) => session.accept(() => clear(jobs, bounds, options, companions));
   return dead;
+}
+
+function deadLettersWithSteps<T>(session: Session, root: Space<string>, keys: QueueKeys, values: Codec<T>): Space<T> {
+  const dead = root.space(`${keys.name}/dead-steps/`, values);
+  const jobs = namespaceOf(dead);
+  spacesWithSteps.add(jobs);
+  dead.delete = (id, options = {}) =>
+    session.accept(async () => removeWithSteps(session, keys, id, conditionsOfDelete(jobs.encodeKey(id), options), options));
+  dead.clear = (bounds, options = {}) => session.accept(() => clearWithSteps(jobs, keys, bounds, options));
+  return dead;
+}
+
+/** Deletes a key of `dead-steps/`, and the rest of its job. Rejects if one of the `conditions` does not hold. */
+function removeWithSteps(
+  session: Session,
+  keys: QueueKeys,
+  id: string,
+  conditions: readonly Condition[],
+  options: Guard,
+): Promise<boolean> {
+  return session.order.write(keys.of('job', id), options, async (call) => {
+    for (;;) {
+      const plan = planRemoval(keys, await findJob(session, keys, id, call));
+      const writes = [{ deleteRange: singleKeyRange(keys.of('dead-steps', id)) }, asOneOperation(plan)];
+      const outcome = await commit(session, [...conditions, ...plan.conditions], writes, call);
+      if (outcome.error === undefined) {
+        const response = outcome.response.responses[0]?.response;
+        return response?.case === 'responseDeleteRange' && response.value.deleted > 0;
+      }
+      if (conditions.some((condition) => condition === outcome.condition)) throw outcome.error;
+    }
+  });
+}
+
+/** Unless the job is dead, its key in `dead-steps/` is absent or a leftover, and its other keys are those of a successor. */
+function planRemoval(keys: QueueKeys, stored: StoredJob): Plan {
+  const removal = stored.withSteps && stored.dead && removalOf(keys, stored);
+  return removal
+    ? planOf(removal)
+    : { conditions: [nothingNewer(singleKeyRange(keys.of('dead-steps', stored.id)), stored.revision)], changes: [] };
+}
+
+async function clearWithSteps<T>(jobs: Namespace<T, string>, keys: QueueKeys, bounds: Bounds<string>, options: Guard): Promise<number> {
+  checkClear(bounds, options);
+  const [{ session }, range] = [jobs, jobs.range(bounds)];
+  await checkClaim(session, options);
+  if (range === undefined) return 0;
+  let deleted = 0;
+  const removeOne = async ({ key }: { readonly key: Uint8Array }): Promise<void> => {
+    if (await removeWithSteps(session, keys, keys.idIn('dead-steps', key) ?? '', claimConditions(options.holding), options)) deleted++;
+  };
+  try {
+    for await (const page of rangePages(sourceOf(session, options, true).read, range, { mostKeys: DELETION_BATCH_JOBS })) {
+      const failure = (await Promise.allSettled(page.map(removeOne))).find((outcome) => outcome.status === 'rejected');
+      if (failure !== undefined) throw failure.reason as Error;
+    }
+  } catch (error) {
+    if (deleted === 0) throw error;
+    throwAfterEffect(error);
+  }
+  return deleted;
 }
 
 /** Rejects if either range has a key of a nested queue. The conditions fail if `NAME/dead` or `NAME/reason` gets a job afterward. */

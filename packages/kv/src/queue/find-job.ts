@@ -1,5 +1,15 @@
 // Finds everything that the store holds about one job, given its ID.
-import { type JobKey, type JobPairs, type QueueKeys, type QueueSource, type mvccpb, etcdserverpb as pb, readJob } from '@distrokv/proto';
+import {
+  type JobKey,
+  type JobPairs,
+  type QueueKeys,
+  type QueueSource,
+  type Trail,
+  type mvccpb,
+  etcdserverpb as pb,
+  readJob,
+  readTrail,
+} from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { firstKeyValue } from '../coordination/txn-builders.ts';
 import { KvError, orRolledBack } from '../errors.ts';
@@ -51,6 +61,28 @@ export function findJob(
   options: Call,
   listed?: { readonly seenAt: JobKey | undefined },
 ): Promise<StoredJob> {
-  if (typeof (id as unknown) !== 'string') throw new TypeError(`id: expected a string, got ${typeof id}`);
+  checkId(id);
   return untilNotCompacted(() => readJob(keys, sourceOf(session, options, listed !== undefined), id, listed));
+}
+
+/** Like `findJob`, at one revision. It rejects if that is compacted. The revision 0 is the current one. */
+export function findJobAt(session: Session, keys: QueueKeys, id: string, at: number, options: Call): Promise<StoredJob> {
+  checkId(id);
+  return readJob(keys, sourceOf(session, options, false), id, { at });
+}
+
+/** Also returns the revision at which it has read, which is the current one if `at` is 0. */
+export async function findTrail(
+  session: Session,
+  keys: QueueKeys,
+  id: string,
+  at: number,
+  options: Call,
+): Promise<Trail & { revision: number }> {
+  const { kvs, header } = await readerOf(session, options)(keys.trail(id), { revision: at });
+  return { ...readTrail(keys, id, kvs), revision: at || (header?.revision ?? 0) };
+}
+
+function checkId(id: unknown): void {
+  if (typeof id !== 'string') throw new TypeError(`id: expected a string, got ${typeof id}`);
 }

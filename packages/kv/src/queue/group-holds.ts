@@ -4,8 +4,8 @@
 // lease of the job's worker, and no worker takes a job of that group until this one has deleted the key or lost its lease.
 import { fromUtf8, utf8 } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
-import { type QueueKeys, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
-import { remove } from '../coordination/txn-builders.ts';
+import type { QueueKeys, mvccpb } from '@distrokv/proto';
+import { hasValue, remove } from '../coordination/txn-builders.ts';
 import type { Session } from '../session.ts';
 import { retryOnLease } from './requests.ts';
 import type { TxnBatcher } from './txn-batcher.ts';
@@ -61,12 +61,7 @@ export class GroupHolds {
   async release(group: string, fence: number, lease: Lease): Promise<void> {
     if (this.#stored.get(group)?.fence === fence) this.#stored.delete(group);
     const key = this.#keys.of('stopping', group);
-    const isOfClaim = pb.Compare.create({
-      key,
-      result: pb.CompareResult.EQUAL,
-      target: pb.CompareTarget.VALUE,
-      targetUnion: { case: 'value', value: utf8(`${fence}`) },
-    });
+    const isOfClaim = hasValue(key, utf8(`${fence}`));
     await retryOnLease(this.#session, lease, this.#stopping, () => this.#batcher.submit({ compare: [isOfClaim], success: [remove(key)] }));
   }
 }

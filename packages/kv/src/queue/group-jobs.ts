@@ -7,7 +7,7 @@ import { type Linked, LinkedList } from './linked-list.ts';
 
 /** A worker has one for each unfinished grouped job, so it is small. */
 export interface Member extends Linked<Member> {
-  /** The job's key after the lane's prefix. A string takes less memory than bytes. */
+  /** The job's key after `todo/`. A string takes less memory than bytes. */
   readonly suffix: string;
   readonly rank: number;
   readonly modRevision: number;

@@ -1,9 +1,11 @@
 // The `Job` object that a handler receives, for the duration of one attempt.
 import { type Deferred, deferred } from '@distrokv/base';
+import type { QueueKeys } from '@distrokv/proto';
 import { CancelScope } from '../cancel-scope.ts';
 import { registerClaim } from '../claims.ts';
 import { json } from '../codecs/json.ts';
 import { isCreatedAt, put } from '../coordination/txn-builders.ts';
+import { dateAt } from '../date.ts';
 import { KvError } from '../errors.ts';
 import type { Session } from '../session.ts';
 import type { ClaimedJob } from './job-claims.ts';
@@ -14,7 +16,7 @@ const MAX_PROGRESS_BYTES = 4096;
 const progressCodec = json();
 
 export class RunningJob implements Disposable {
-  readonly job: Job;
+  readonly job: Required<Job>;
   readonly #session: Session;
   readonly #claimed: ClaimedJob;
   /** Created on first use, because an abort signal costs more than the rest of a short job. */
@@ -24,19 +26,22 @@ export class RunningJob implements Disposable {
   /** Defined while the job's group waits for the handler to stop. */
   #stopped: Deferred<void> | undefined;
   #timeoutError: KvError | undefined;
+  #restartTimeout: (() => void) | undefined;
   /** The latest progress that has not been sent, and the loop that sends it. */
   #progress: Uint8Array | undefined;
   #reporting: Promise<void> | undefined;
 
-  constructor(session: Session, claimed: ClaimedJob, isLastAttempt: boolean) {
+  constructor({ session, keys }: { readonly session: Session; readonly keys: QueueKeys }, claimed: ClaimedJob, isLastAttempt: boolean) {
     const { todo, attempt, fence, busy } = claimed;
     const signal = (): AbortSignal => this.#signal();
     this.#session = session;
     this.#claimed = claimed;
-    const job: Job = {
+    const job: Required<Job> = {
       id: todo.id,
       attempt,
       isLastAttempt,
+      // In a group, the view has the time at which the job's turn came.
+      due: dateAt((todo.group ? (keys.readTodo(todo.key) ?? todo) : todo).dueMs),
       fence,
       get signal() {
         return signal();
@@ -55,11 +60,17 @@ export class RunningJob implements Disposable {
   async within<A>(limitMs: number, work: A | Promise<A>): Promise<A> {
     using limit = new CancelScope(this.#session.env.timers);
     limit.abortAfter(limitMs);
+    this.#restartTimeout = () => limit.abortAfter(limitMs);
     const timedOut = limit.whenAborted.then(() => {
       this.#timeoutError = new KvError('lost', `the attempt exceeded its timeout of ${limitMs} ms`);
       throw this.#timeoutError;
     });
     return await Promise.race([work, timedOut]);
+  }
+
+  /** Gives the next step the whole limit of `within`. */
+  restartTimeout(): void {
+    if (!this.#hasEnded) this.#restartTimeout?.();
   }
 
   /** Aborts the job's signal, and resolves when the attempt has ended. It returns undefined if that has ended already. */

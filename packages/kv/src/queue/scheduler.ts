@@ -9,7 +9,7 @@ import { dateAt } from '../date.ts';
 import type { Session } from '../session.ts';
 import { isModifiedAt, isTooLargeError } from './requests.ts';
 import { type StoredSchedule, decodeSchedule, encodeSchedule, nextTimeMs } from './schedules.ts';
-import { checkPriority, enqueueUnlessDuplicate } from './send.ts';
+import { checkPriority, enqueueUnlessDuplicate, laneIn } from './send.ts';
 import { TxnBatcher } from './txn-batcher.ts';
 import { Wakeup } from './wakeup.ts';
 import { warn } from '../warnings.ts';
@@ -66,7 +66,7 @@ export class Scheduler {
     const name = this.#keys.idIn('schedule', key);
     if (name === undefined) return;
     const stored = isPut ? decodeSchedule(name, Uint8Array.from(value)) : undefined;
-    if (stored === undefined) this.#schedules.delete(name);
+    if (stored === undefined || (stored.hasSteps && !this.#keys.hasSteps)) this.#schedules.delete(name);
     else this.#schedules.set(name, { ...stored, modRevision });
     this.#wakeup.notify();
   }
@@ -100,7 +100,7 @@ export class Scheduler {
     const keys = this.#keys;
     const { nextMs: dueMs, priority, value, modRevision } = schedule;
     const key = keys.of('schedule', name);
-    const job = keys.todo(`${name}@${dateAt(dueMs).toISOString()}`, priorityLane(checkPriority(priority)), dueMs);
+    const job = keys.todo(`${name}@${dateAt(dueMs).toISOString()}`, laneIn(keys, priorityLane(checkPriority(priority))), dueMs);
     const nextMs = this.#nextTimeMs(schedule, Math.max(dueMs, this.#session.env.clock.wallMs()));
     const advance = nextMs === undefined ? remove(key) : put(key, encodeSchedule({ ...schedule, nextMs }));
     return { compare: [isModifiedAt(key, modRevision)], success: [advance, enqueueUnlessDuplicate(keys, job, value)] };

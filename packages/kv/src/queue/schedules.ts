@@ -23,21 +23,26 @@ export interface StoredSchedule {
   readonly timeZone: string;
   readonly priority: number;
   readonly nextMs: number;
+  /** Whether a queue with steps has stored it. */
+  readonly hasSteps: boolean;
   /** The encoded value of each job. */
   readonly value: Uint8Array;
 }
 
-/** A line of JSON, followed by the job's value. */
-export function encodeSchedule({ name, cron, timeZone, priority, nextMs, value }: StoredSchedule): Uint8Array {
-  return concatBytes([encodeRecord({ cron, timeZone, name, priority, nextMs }), utf8('\n'), value]);
+/** A line of JSON, followed by the job's value. With steps, the fields are nested, where a worker that knows none misses them. */
+export function encodeSchedule({ name, cron, timeZone, priority, nextMs, hasSteps, value }: StoredSchedule): Uint8Array {
+  const header = { cron, timeZone, name, priority, nextMs };
+  return concatBytes([encodeRecord(hasSteps ? { steps: header } : header), utf8('\n'), value]);
 }
 
 /** Returns undefined if no queue has written the bytes under this name. A queue that is nested in `schedule/` has used a shorter one. */
 export function decodeSchedule(name: string, bytes: Uint8Array): StoredSchedule | undefined {
   const end = bytes.indexOf(NEWLINE);
-  const header: Omit<StoredSchedule, 'value'> | undefined =
-    end < 0 ? undefined : parseRecord(bytes.subarray(0, end), { cron: '', timeZone: '', priority: 0, nextMs: 0 });
-  return header !== undefined && (header.name ?? name) === name ? { ...header, value: bytes.subarray(end + 1) } : undefined;
+  if (end < 0) return undefined;
+  const nested = parseRecord(bytes.subarray(0, end), { steps: {} })?.steps;
+  const shape: Omit<StoredSchedule, 'hasSteps' | 'value'> = { cron: '', timeZone: '', priority: 0, nextMs: 0 };
+  const header = parseRecord(nested ? encodeRecord(nested) : bytes.subarray(0, end), shape);
+  return header && (header.name ?? name) === name ? { ...header, hasSteps: Boolean(nested), value: bytes.subarray(end + 1) } : undefined;
 }
 
 /**
@@ -72,7 +77,8 @@ export async function schedule(
   const key = keys.of('schedule', checkName('name', name));
   const firstMs = nextTimeMs({ cron, timeZone }, session.env.clock.wallMs());
   if (firstMs === undefined) throw new TypeError(`schedule: the cron expression ${JSON.stringify(cron)} matches no future time`);
-  await session.order.write(key, options, (call) => store(session, key, { name, cron, timeZone, priority, nextMs: firstMs, value }, call));
+  const wanted = { name, cron, timeZone, priority, nextMs: firstMs, hasSteps: keys.hasSteps, value };
+  await session.order.write(key, options, (call) => store(session, key, wanted, call));
 }
 
 /** An unchanged expression keeps its next time. */

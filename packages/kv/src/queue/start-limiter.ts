@@ -15,7 +15,7 @@ import { checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import { isModifiedAt, retryOnLease } from './requests.ts';
 import type { TxnBatcher } from './txn-batcher.ts';
-import type { WorkOptions } from './types.ts';
+import type { WorkerSettings } from './types.ts';
 
 export interface Rate {
   readonly limit: number;
@@ -23,7 +23,7 @@ export interface Rate {
 }
 
 /** Throws a TypeError if the option is invalid. */
-export function toRate(rateLimit: NonNullable<WorkOptions['rateLimit']>): Rate {
+export function toRate(rateLimit: NonNullable<WorkerSettings['rateLimit']>): Rate {
   const { limit, window } = checkOptions('work: rateLimit', rateLimit, { limit: true, window: true });
   if (!Number.isSafeInteger(limit) || limit < 1) throw new TypeError(`work: rateLimit.limit must be a positive integer, got ${limit}`);
   return { limit, windowMs: toPositiveMs(window, 'work: rateLimit.window') };

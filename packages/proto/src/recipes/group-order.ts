@@ -3,9 +3,9 @@
 // The jobs of a group run in the order of their create revisions, and then in that of their keys. A copy has other revisions,
 // so it must create the jobs in the order of the source, and may give two of them one revision only if their keys ascend.
 import { compareBytes, fromUtf8 } from '@distrokv/base';
-import { GROUP_LANE, QueueKeys, REQUEUED_TURN } from './queue-keys.ts';
+import { QueueKeys, REQUEUED_TURN } from './queue-keys.ts';
 
-const LANE = `/todo/${GROUP_LANE}`;
+const JOBS_FOLDER = '/todo/';
 
 /**
  * Identifies the queue and the group of a job whose place depends on its create revision. Returns undefined for any other key,
@@ -13,7 +13,7 @@ const LANE = `/todo/${GROUP_LANE}`;
  */
 export function groupOfKey(key: Uint8Array): string | undefined {
   const text = fromUtf8(key);
-  for (let at = text.indexOf(LANE); at >= 0; at = text.indexOf(LANE, at + 1)) {
+  for (let at = text.indexOf(JOBS_FOLDER); at >= 0; at = text.indexOf(JOBS_FOLDER, at + 1)) {
     const queue = text.slice(0, at);
     const group = new QueueKeys(queue).readTodo(key)?.group;
     if (group !== undefined) return group.turn === REQUEUED_TURN ? undefined : JSON.stringify([queue, group.name]);

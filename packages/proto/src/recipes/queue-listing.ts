@@ -6,7 +6,7 @@
 import { EMPTY, compareBytes, concatBytes, utf8 } from '@distrokv/base';
 import { type JobCounts, REASON_PAGES, findLanes } from './queue-control.ts';
 import { type JobPairs, type JobReport, type QueueSource, type QueueState, readJob, reportOf, unfinishedState } from './queue-jobs.ts';
-import { GROUP_LANE, type JobKey, type KeyRange, type QueueKeys, priorityOf } from './queue-keys.ts';
+import { type DeadFolder, type JobKey, type KeyRange, type QueueKeys, priorityOf } from './queue-keys.ts';
 import { idsInFolder } from './queue-nesting.ts';
 import { type PageSizes, type QueuePair, type QueueReader, rangePages, readerAtOneRevision } from './queue-reading.ts';
 import { readFailure } from './queue-records.ts';
@@ -15,6 +15,8 @@ import { readFailure } from './queue-records.ts';
 const LOOKUP_BATCH = 32;
 /** etcd counts the rest of the range for each page, so a search takes large ones. */
 const GROUP_PAGES = { mostKeys: 10_000 } as const;
+/** No text in UTF-8 has this byte. */
+const AFTER_ALL_IDS = Uint8Array.of(0xfe);
 
 export interface JobQuery {
   readonly state: QueueState;
@@ -87,8 +89,9 @@ export async function* scanJobs(keys: QueueKeys, scan: QueueScan, query: JobQuer
 async function sectionsOf(keys: QueueKeys, scan: QueueScan, { state, group }: JobQuery): Promise<Section[]> {
   const { sizes = {} } = scan;
   if (state === 'dead' && group !== undefined) return [reasonsOf(keys, group)];
-  if (state === 'running' || state === 'dead') return [{ ...folderSection(keys, state === 'dead' ? 'dead' : 'busy'), sizes }];
-  const lanes = group === undefined ? await scan.findLanes(scan.read) : [GROUP_LANE];
+  if (state === 'running') return [{ ...folderSection(keys, 'busy'), sizes }];
+  if (state === 'dead') return keys.deadFolders.map((folder) => ({ ...folderSection(keys, folder), sizes }));
+  const lanes = group === undefined ? await scan.findLanes(scan.read) : keys.groupLanes;
   const nowMs = scan.nowMs();
   return lanes
     .sort((a, b) => priorityOf(b) - priorityOf(a))
@@ -105,9 +108,10 @@ async function sectionsOf(keys: QueueKeys, scan: QueueScan, { state, group }: Jo
     }));
 }
 
-function folderSection(keys: QueueKeys, folder: 'busy' | 'dead' | 'reason'): Omit<Section, 'sizes'> {
+function folderSection(keys: QueueKeys, folder: 'busy' | DeadFolder | 'reason'): Omit<Section, 'sizes'> {
   const range = keys.range(folder);
-  return { range, prefix: range.key, rank: EMPTY, candidate: ({ key }) => ({ id: keys.idIn(folder, key) ?? '' }) };
+  const rank = folder === 'dead-steps' ? AFTER_ALL_IDS : EMPTY;
+  return { range, prefix: range.key, rank, candidate: ({ key }) => ({ id: keys.idIn(folder, key) ?? '' }) };
 }
 
 /** Only its reason tells the group of a dead job. */
@@ -166,14 +170,15 @@ export async function readGroupCounts(keys: QueueKeys, readLatest: QueueReader, 
   const nowMs = clockMs();
   const running = await runningIds(keys, read);
   const counts = { waiting: 0, delayed: 0, running: 0, dead: 0, paused };
-  for await (const page of rangePages(read, keys.laneRange(GROUP_LANE), GROUP_PAGES))
-    for (const job of page.map(({ key }) => keys.readTodo(key)))
-      if (job?.group?.name === group) counts[unfinishedState(job, running.has(job.id), nowMs)]++;
+  for (const lane of keys.groupLanes)
+    for await (const page of rangePages(read, keys.laneRange(lane), GROUP_PAGES))
+      for (const job of page.map(({ key }) => keys.readTodo(key)))
+        if (job?.group?.name === group) counts[unfinishedState(job, running.has(job.id), nowMs)]++;
   const reasons = reasonsOf(keys, group);
   for await (const page of rangePages(read, reasons.range, reasons.sizes)) {
     // A reason outlives a dead job whose key was deleted by hand.
     const ids = page.flatMap((pair) => reasons.candidate(pair)?.id ?? []);
-    counts.dead += (await idsInFolder(keys, read, 'dead', ids)).size;
+    for (const folder of keys.deadFolders) counts.dead += (await idsInFolder(keys, read, folder, ids)).size;
   }
   return counts;
 }

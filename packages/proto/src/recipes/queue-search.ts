@@ -5,7 +5,7 @@ import { isGeneratedId } from './queue-jobs.ts';
 import { QUEUE_FOLDERS, QueueKeys } from './queue-keys.ts';
 import { readFailure } from './queue-records.ts';
 
-const SCHEDULE_HEADER = /^\{"cron":.*,"nextMs":\d+\}\n/;
+const SCHEDULE_HEADER = /^(\{"steps":)?\{"cron":.*,"nextMs":\d+\}\}?\n/;
 const MAX_VISITED_FOLDERS = 300;
 const CONCURRENCY = 3;
 const QUEUE_ENTRIES = new Set([...QUEUE_FOLDERS.map((folder) => `${folder}/`), 'paused', 'window']);

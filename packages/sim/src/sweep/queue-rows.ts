@@ -6,6 +6,8 @@ import {
   PostponeError,
   type Queue,
   type QueueSendOptions,
+  type StepJob,
+  type StepQueue,
   type Store,
   type WorkOptions,
   text,
@@ -21,7 +23,9 @@ const GROUP = 'account/7';
 const GROUPS = 20;
 const POLL_MS = 200;
 const CRON = { cron: '0 0 1 1 *' };
+const LATER = '1h';
 const queueOf = (kv: Store): Jobs => kv.queue(`${APP}queue`, text);
+export const stepQueueOf = (kv: Store): StepQueue<string> => kv.queue(`${APP}queue`, text, { steps: true });
 
 async function killJob(kv: Store): Promise<void> {
   await using _worker = queueOf(kv).work(() => Promise.reject(new PermanentError('failed')));
@@ -32,6 +36,7 @@ async function killJob(kv: Store): Promise<void> {
 const STATES = {
   absent: async () => undefined,
   waiting: ({ other }) => queueOf(other).send('value', { id: ID }),
+  delayed: ({ other }) => queueOf(other).send('value', { id: ID, delay: LATER }),
   async running(scene) {
     await STATES.waiting(scene);
     await new Promise((started) => queueOf(scene.other).work(() => new Promise(() => started(undefined))));
@@ -52,7 +57,7 @@ const STATES = {
   scheduled: ({ other }) => queueOf(other).schedule(ID, 'value', CRON),
 } satisfies Record<string, (scene: Scene) => Promise<unknown>> as Record<State, (scene: Scene) => Promise<unknown>>;
 
-type State = 'absent' | 'waiting' | 'running' | 'dead' | 'deadInGroup' | 'grouped' | 'paused' | 'scheduled';
+type State = 'absent' | 'waiting' | 'delayed' | 'running' | 'dead' | 'deadInGroup' | 'grouped' | 'paused' | 'scheduled';
 
 function on(
   state: State,
@@ -80,9 +85,14 @@ function send(variant: string, state: State, options: QueueSendOptions, more: Pa
 function work(
   variant: string,
   handler: (job: Job, runs: number, replace: () => Promise<unknown>) => unknown,
-  options: WorkOptions & { readonly hasResults?: true; readonly hasGroups?: true; readonly hasReports?: true } = {},
+  options: WorkOptions & {
+    readonly hasResults?: true;
+    readonly hasGroups?: true;
+    readonly hasReports?: true;
+    readonly hasSteps?: true;
+  } = {},
 ): Row {
-  const { hasResults, hasGroups, hasReports, ...workOptions } = options;
+  const { hasResults, hasGroups, hasReports, hasSteps, ...workOptions } = options;
   return {
     variant,
     kind: 'background',
@@ -103,7 +113,7 @@ function work(
       const deaths: string[] = [];
       const reporting: WorkOptions = hasReports ? { onFailure: ({ job, isDead }) => isDead && deaths.push(job.id) } : {};
       const drain = async (): Promise<void> => {
-        const queue = hasResults ? kv.queue(`${APP}queue`, text, { results: text }) : queueOf(kv);
+        const queue = hasResults ? kv.queue(`${APP}queue`, text, { results: text }) : hasSteps ? stepQueueOf(kv) : queueOf(kv);
         const worker = own(queue.work(run, { concurrency: count, ttl: '30s', ...reporting, ...workOptions, ...call }));
         let hasEnded = false;
         const ended = worker.ended.finally(() => (hasEnded = true));
@@ -160,6 +170,9 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
       failOnce(() => new Error('failed')),
     ),
     work('on jobs that die', () => Promise.reject(new PermanentError('failed'))),
+    work('on jobs that die with a write', () => Promise.reject(new PermanentError('failed')), {
+      onDead: (tx, { id }) => tx.set(`${APP}died/${id}`, ''),
+    }),
     work('with a report of each failure', () => Promise.reject(new Error('failed')), { hasReports: true, attempts: 2 }),
     work(
       'on jobs that are postponed',
@@ -226,6 +239,7 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
     on('dead', 'write', (queue, call) => queue.retry(ID, call)),
     on('deadInGroup', 'write', (queue, call) => queue.retry(ID, call), { variant: 'in a group' }),
   ],
+  runNow: [on('delayed', 'write', (queue, call) => queue.runNow(ID, call))],
   pause: [on('absent', 'write', (queue, call) => queue.pause(call))],
   resume: [on('paused', 'write', (queue, call) => queue.resume(call))],
   schedule: [
@@ -244,6 +258,29 @@ export const DEAD_LETTER_ROWS: RowsOf<Pick<Jobs['dead'], 'delete' | 'clear'>> = 
   clear: [on('dead', 'write', (queue, call) => queue.dead.clear({}, call))],
 };
 
-export const JOB_ROWS: RowsOf<Job> = {
+/** The other calls of such a queue are those of any other. */
+export const STEP_QUEUE_ROWS: RowsOf<Pick<StepQueue<string>, 'notify'>> = {
+  notify: [
+    {
+      kind: 'write',
+      effects: marksUnder('queue/_trail/'),
+      async prepare({ kv, other, count, call }) {
+        await Promise.all(range(count).map((i) => stepQueueOf(other).send('value', { id: `${i}` })));
+        return (i) => stepQueueOf(kv).notify(`${i}`, 'message', mark(i), call);
+      },
+    },
+  ],
+};
+
+/** The jobs are sent without steps, so the worker also gives them theirs. */
+function inSteps(handler: (job: StepJob) => unknown): Row {
+  return work('in each job', (job) => handler(job as StepJob), { hasSteps: true });
+}
+
+export const JOB_ROWS: RowsOf<StepJob> = {
   progress: [work('from each job', (job) => job.progress(50))],
+  step: [inSteps((job) => job.step('step', () => 1))],
+  transaction: [inSteps((job) => job.transaction('write', (tx) => tx.set(`${APP}written/${job.id}`, '')))],
+  sleep: [inSteps((job) => job.sleep('sleep', '100ms'))],
+  receive: [inSteps((job) => job.receive('message', { timeout: '100ms' }))],
 };

@@ -1,6 +1,6 @@
 // Every row of the sweep, by name. The leak sweep takes its calls from here too.
 import { INDEXED_SPACE_ROWS, INDEX_ROWS, PAGE_ROWS, TRANSACTION_INDEX_ROWS } from './index-rows.ts';
-import { DEAD_LETTER_ROWS, JOB_ROWS, QUEUE_ROWS } from './queue-rows.ts';
+import { DEAD_LETTER_ROWS, JOB_ROWS, QUEUE_ROWS, STEP_QUEUE_ROWS } from './queue-rows.ts';
 import { REGISTRATION_ROWS } from './registration-rows.ts';
 import type { Row } from './row.ts';
 import { LIVE_ROWS, SESSION_STORE_ROWS, SPACE_ROWS, TRANSACTION_ROWS } from './space-rows.ts';
@@ -13,7 +13,7 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, readonly Row[]>>>>
   sessions: SESSION_STORE_ROWS,
   registration: REGISTRATION_ROWS,
   lead: LEAD_ROWS,
-  queue: QUEUE_ROWS,
+  queue: { ...QUEUE_ROWS, ...STEP_QUEUE_ROWS },
   dead: DEAD_LETTER_ROWS,
   job: JOB_ROWS,
   listing: PAGE_ROWS,

@@ -14,8 +14,9 @@
 //
 // A read needs only the call and its result, as the row of `get` shows. row.ts describes every field. To try the row above, run
 // `npm run sim -- --sweep "kv.update on DistroKV, alone"`.
-import { type Live, type Space, type StandardSchemaV1, type Transaction, json, sessionStore, text } from '@distrokv/kv';
+import { type Live, type Space, type StandardSchemaV1, type StepQueue, type Transaction, json, sessionStore, text } from '@distrokv/kv';
 import { range } from '../random-choice.ts';
+import { stepQueueOf } from './queue-rows.ts';
 import { APP, type Row, type RowsOf, type Scene, counterAt, expect, mark, marksUnder } from './row.ts';
 
 const KEY = `${APP}key`;
@@ -204,7 +205,24 @@ export const TRANSACTION_ROWS: RowsOf<Transaction<string>, 'set' | 'delete' | 'i
       variant: 'in a group',
     },
   ],
+  cancel: [onJobs((tx, queue, i) => tx.cancel(queue, `${i}`))],
+  notify: [onJobs((tx, queue, i) => tx.notify(queue, `${i}`, 'message', true))],
 };
+
+/** Each call has a job of its own, whose ID is its number. */
+function onJobs(run: (tx: Transaction<string>, queue: StepQueue<string>, i: number) => Promise<unknown>): Row {
+  const row = transaction(async (tx, i, { kv }) => {
+    await run(tx, stepQueueOf(kv), i);
+    tx.set(`${KEY}/${i}`, mark(i));
+  }, marksUnder('key/'));
+  return {
+    ...row,
+    async prepare(scene) {
+      await Promise.all(range(scene.count).map((i) => stepQueueOf(scene.other).send('value', { id: `${i}` })));
+      return row.prepare(scene);
+    },
+  };
+}
 
 function onLiveMap(kind: Row['kind'], run: (live: Live<string, string>, scene: Scene) => Promise<unknown>): Row {
   return {

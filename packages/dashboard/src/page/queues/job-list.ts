@@ -1,4 +1,4 @@
-// Lists the jobs of one state in pages, and the groups that wait for a retry.
+// Lists the jobs of one state in pages, and the groups that wait for a delayed job.
 import { formatNumber } from '@distrokv/pictures';
 import type { JobReport, ListedJob, QueueState } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
@@ -85,8 +85,9 @@ function paced<T>(load: () => Promise<T>): () => Promise<T> {
 }
 
 export function blockedText({ count, isPartial, jobs: [first] }: BlockedGroups): string {
-  if (count === 1 && first !== undefined) return `Group ${visible(first.group ?? '')} waits for the retry of job ${visible(first.id)}.`;
-  return `${isPartial ? 'At least ' : ''}${formatNumber(count)} groups wait for the retry of a job.`;
+  if (count === 1 && first !== undefined)
+    return `Group ${visible(first.group ?? '')} waits for ${first.hasSteps ? '' : 'the retry of '}job ${visible(first.id)}.`;
+  return `${isPartial ? 'At least ' : ''}${formatNumber(count)} groups wait for a delayed job.`;
 }
 
 export function BlockedGroupList({

@@ -1,5 +1,5 @@
-// One job on the Queues page: its facts, its value and stack trace when it is opened, and the buttons that retry and cancel it.
-import type { JobReport } from '@distrokv/proto';
+// One job on the Queues page: its facts, its value, steps and stack trace when it is opened, and the buttons that act on it.
+import type { JobReport, TrailReport } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { displayText, fromBytes, toBase64 } from '../keys/bytes.ts';
@@ -31,6 +31,7 @@ export function JobRows({ queue, jobs, perform }: JobRowsProps): JSX.Element {
 function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly job: JobReport }): JSX.Element {
   const { id, state, failure } = job;
   const [value, setValue] = useState('');
+  const [steps, setSteps] = useState<readonly string[]>([]);
   const [isConfirming, setIsConfirming] = useState(false);
   // A value can be large, so it is loaded only when the row is opened.
   const loadValue = (): void => {
@@ -38,6 +39,11 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
       (pair) => setValue(pair ? formatPreview(previewOf(fromBytes(pair.value))) : `The job is no longer ${state}.`),
       (error: unknown) => setValue(errorMessage(error)),
     );
+    if (job.hasSteps)
+      void queue
+        .steps(job)
+        .then(stepLines, (error: unknown) => [errorMessage(error)])
+        .then(setSteps);
   };
   const message = failure?.message ?? '';
   const isCut = message.length > MAX_MESSAGE_CHARS;
@@ -46,7 +52,11 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
   const actions = (run: NonNullable<Perform>): (JSX.Element | false)[] =>
     isConfirming
       ? [button('Delete the job', () => run(queue.cancel(id))), button('Keep it', () => setIsConfirming(false))]
-      : [state === 'dead' && button('Retry', () => run(queue.retry(id))), button('Cancel job', () => setIsConfirming(true))];
+      : [
+          state === 'dead' && button('Retry', () => run(queue.retry(id))),
+          state === 'delayed' && button('Run now', () => run(queue.runNow(id))),
+          button('Cancel job', () => setIsConfirming(true)),
+        ];
   return h(
     'li',
     {},
@@ -65,17 +75,29 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
         failure && h('div', { class: 'danger' }, visible(message.slice(0, MAX_MESSAGE_CHARS)), isCut && '…'),
       ),
       h('pre', {}, value),
+      steps.length > 0 && h('pre', { 'aria-label': 'Steps' }, steps.join('\n')),
       details.map((text) => h('pre', {}, text.split('\n').map(visible).join('\n'))),
     ),
     perform && h('div', { class: 'facts' }, actions(perform)),
   );
 }
 
-function factsOf({ state, group, priority, attempts, dueMs = 0, failure }: JobReport): string[] {
+function stepLines({ finished, waitingFor }: TrailReport): string[] {
+  const lines = finished.map(({ name, result, message, failure, isTimedOut }) => {
+    const returned = message ? formatPreview(previewOf(fromBytes(message))) : result === undefined ? 'done' : JSON.stringify(result);
+    const outcome = failure ?? (isTimedOut ? 'timed out' : returned);
+    return visible(`${name}: ${Array.from(outcome).slice(0, MAX_MESSAGE_CHARS).join('').replaceAll(/\n\s*/g, ' ')}`);
+  });
+  if (waitingFor === undefined) return lines.length === 0 ? ['No step has finished.'] : lines;
+  const { name, kind, untilMs = 0 } = waitingFor;
+  return [...lines, `${visible(name)}: ${kind === 'sleep' ? 'sleeps' : 'waits for its message'} until ${timeText(untilMs)}`];
+}
+
+function factsOf({ state, group, priority, attempts, dueMs = 0, failure, hasSteps }: JobReport): string[] {
   const made = attempts === 0 ? 'No attempts' : attempts === 1 ? '1 attempt' : `${attempts} attempts`;
   const facts = {
     waiting: [made, `Due since ${timeText(dueMs)}`],
-    delayed: [made, `Next attempt at ${timeText(dueMs)}`],
+    delayed: [made, `${hasSteps && failure === undefined ? 'Continues' : 'Next attempt'} at ${timeText(dueMs)}`],
     running: [`Attempt ${attempts}`],
     // Release 0.1.0 records nothing about a death.
     dead: failure ? [made, `Died at ${timeText(failure.timeMs)}`] : ['No reason was recorded'],

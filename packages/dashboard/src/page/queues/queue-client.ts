@@ -1,6 +1,5 @@
 // Runs the SDK's queue protocol (`proto/src/recipes/queue-*.ts`) over the JSON gateway.
 import {
-  GROUP_LANE,
   type JobCounts,
   type JobPairs,
   type JobReport,
@@ -13,11 +12,16 @@ import {
   type QueueState,
   type QueueWriter,
   REQUEUED_TURN,
+  type TrailReport,
+  hastenJob,
+  readDeadJob,
   readJob,
   readJobCounts,
   readJobPage,
+  readTrail,
   removeJob,
   reportOf,
+  reportTrail,
   requeueDeadJob,
   requeueDeadJobs,
 } from '@distrokv/proto';
@@ -27,7 +31,7 @@ import type { KeyValue } from '../keys/store-client.ts';
 
 const BLOCKED_GROUPS = { counted: 200, shown: 5 } as const;
 
-/** The groups whose first job is waiting out a backoff or a postponement. */
+/** The groups whose first job is waiting out a backoff, a postponement or a step. */
 export interface BlockedGroups {
   readonly count: number;
   /** Whether there may be more than `count`. */
@@ -47,13 +51,13 @@ export class QueueClient {
   readonly #keys: QueueKeys;
   readonly #connection: Connection;
   readonly #writer: QueueWriter = {
-    swap: async (expected, changes, claim) => {
+    swap: async ({ expected, changes, claim }) => {
       const compare = [
         { key: expected.key, target: 'MOD', result: 'EQUAL', modRevision: expected.modRevision },
         ...(claim ? [{ key: claim.key, target: 'CREATE', result: 'EQUAL', createRevision: claim.createRevision }] : []),
       ];
-      const success = changes.map(({ key, value, lease = 0n }) =>
-        value ? { requestPut: { key, value, lease: `${lease}` } } : { requestDeleteRange: { key } },
+      const success = changes.map(({ key, rangeEnd, value, lease = 0n }) =>
+        value ? { requestPut: { key, value, lease: `${lease}` } } : { requestDeleteRange: { key, rangeEnd } },
       );
       return (await this.#connection.call<{ succeeded?: boolean }>('kv/txn', { compare, success })).succeeded === true;
     },
@@ -74,7 +78,7 @@ export class QueueClient {
 
   /** `name` is a binary string, with one character per byte. */
   constructor(connection: Connection, name: string) {
-    this.#keys = new QueueKeys(decodeUtf8(toBytes(btoa(name))) ?? name);
+    this.#keys = new QueueKeys(decodeUtf8(toBytes(btoa(name))) ?? name, true);
     this.#connection = connection;
   }
 
@@ -89,22 +93,26 @@ export class QueueClient {
 
   /** The server sorts all dead jobs for this. */
   async latestDeadJobs(limit: number): Promise<JobReport[]> {
-    const { kvs } = await this.#read(this.#keys.range('dead'), { keysOnly: true, limit, sortTarget: 'MOD', sortOrder: 'DESCEND' });
-    const reports = await Promise.all(kvs.map(({ key }) => this.#report(this.#keys.idIn('dead', key) ?? '', 'dead')));
+    const deaths: { readonly id: string; readonly revision: number }[] = [];
+    for (const folder of this.#keys.deadFolders) {
+      const { kvs } = await this.#read(this.#keys.range(folder), { keysOnly: true, limit, sortTarget: 'MOD', sortOrder: 'DESCEND' });
+      for (const { key, modRevision } of kvs) deaths.push({ id: this.#keys.idIn(folder, key) ?? '', revision: modRevision });
+    }
+    const latest = deaths.sort((a, b) => b.revision - a.revision).slice(0, limit);
+    const reports = await Promise.all(latest.map(({ id }) => this.#report(id, 'dead')));
     return reports.filter((job) => job !== undefined);
   }
 
   /** Returns undefined if no group is blocked. */
   async blockedGroups(): Promise<BlockedGroups | undefined> {
-    const { kvs, more } = await this.#read(this.#keys.laneRange(GROUP_LANE, Date.now() + 1), {
-      keysOnly: true,
-      limit: BLOCKED_GROUPS.counted,
-    });
-    // Any other job in this range only has the time of a sender whose clock is ahead.
-    const firsts = kvs.flatMap(({ key }) => this.#keys.readTodo(key) ?? []).filter(({ group }) => group?.turn === REQUEUED_TURN);
+    const options = { keysOnly: true, limit: BLOCKED_GROUPS.counted };
+    const pages = await Promise.all(this.#keys.groupLanes.map((lane) => this.#read(this.#keys.laneRange(lane, Date.now() + 1), options)));
+    const later = pages.flatMap(({ kvs }) => kvs).flatMap(({ key }) => this.#keys.readTodo(key) ?? []);
+    // Any other job in these ranges only has the time of a sender whose clock is ahead.
+    const firsts = later.filter(({ group }) => group?.turn === REQUEUED_TURN).sort((a, b) => a.dueMs - b.dueMs);
     const reports = await Promise.all(firsts.slice(0, BLOCKED_GROUPS.shown).map(({ id }) => this.#report(id, 'delayed')));
     const jobs = reports.filter((job) => job !== undefined);
-    return jobs.length === 0 ? undefined : { count: firsts.length, isPartial: more, jobs };
+    return jobs.length === 0 ? undefined : { count: firsts.length, isPartial: pages.some(({ more }) => more), jobs };
   }
 
   async get(key: Uint8Array): Promise<QueuePair | undefined> {
@@ -113,9 +121,22 @@ export class QueueClient {
 
   /** Returns false if the job is no longer dead. */
   async retry(id: string): Promise<boolean> {
-    const dead = await this.get(this.#keys.of('dead', id));
-    const reason = await this.get(this.#keys.of('reason', id));
-    return dead !== undefined && requeueDeadJob(this.#keys, this.#writer, { id, dead, reason }, Date.now());
+    const dead = await readDeadJob(this.#keys, this.#source.read, id);
+    return dead !== undefined && requeueDeadJob(this.#keys, this.#writer, dead, Date.now());
+  }
+
+  /** Returns false if the job is no longer delayed. */
+  runNow(id: string): Promise<boolean> {
+    const withValue = {
+      ...this.#source,
+      get: async (key: Uint8Array, revision: number) => (await this.#read({ key }, { revision })).kvs[0],
+    };
+    return hastenJob(this.#keys, this.#writer, () => readJob(this.#keys, withValue, id), Date.now);
+  }
+
+  async steps({ id, state, dueMs }: JobReport): Promise<TrailReport> {
+    const { kvs } = await this.#read(this.#keys.trail(id));
+    return reportTrail(readTrail(this.#keys, id, kvs), state, dueMs);
   }
 
   retryAll(onProgress: (retried: number) => boolean): Promise<number> {

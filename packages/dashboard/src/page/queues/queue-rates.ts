@@ -1,6 +1,10 @@
 // Derives a queue's throughput from the changes of its keys.
+import { QueueKeys } from '@distrokv/proto';
+import { toBytes } from '../keys/bytes.ts';
 import type { WatchEvent } from '../live/change-feed.ts';
 
+/** It reads keys from which the queue's name has been cut. */
+const UNNAMED = new QueueKeys('');
 const WINDOW_SECONDS = 5;
 /** Sending each change to a browser slows down a busy queue, so the page watches about this many per second on average. */
 const EVENTS_PER_SECOND = 1000;
@@ -34,14 +38,22 @@ export class QueueRates {
     totals.events += events.length;
     this.#seconds.set(second, totals);
     this.#seconds.delete(second - WINDOW_SECONDS - 1);
+    const deleted = new Set<string | undefined>();
     for (const { type, kv } of events) {
-      const [folder] = atob(kv.key).slice(this.#prefixLength).split('/', 1);
-      if (folder === 'todo') totals[type === 'DELETE' ? 'done' : 'sent']++;
-      if (type === 'DELETE' || (folder !== 'error' && folder !== 'dead')) continue;
-      // A failure deletes the job's key, and a retry puts another. Neither is a job that was done or sent.
-      totals.failed++;
-      totals.done--;
-      if (folder === 'error') totals.sent--;
+      const path = atob(kv.key).slice(this.#prefixLength);
+      const [folder] = path.split('/', 1);
+      if (folder === 'todo') {
+        const id = UNNAMED.readTodo(toBytes(btoa(`/${path}`)))?.id;
+        if (type === 'DELETE') deleted.add(id);
+        // A retry or a sleep deletes the job's key and puts another, in one transaction. That job was neither done nor sent.
+        if (type === 'DELETE') totals.done++;
+        else if (deleted.delete(id)) totals.done--;
+        else totals.sent++;
+      } else if (type !== 'DELETE') {
+        const isDeath = folder === 'dead' || folder === 'dead-steps';
+        if (isDeath || folder === 'error') totals.failed++;
+        if (isDeath) totals.done--;
+      }
     }
   }
 

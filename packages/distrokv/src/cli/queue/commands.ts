@@ -38,13 +38,16 @@ export function addQueueCommands(program: Command, host: Host): void {
     .option(...GROUP)
     .option('--limit <n>', 'the most jobs of each state (default: 20)')
     .option('--cursor <text>', 'continue where an earlier page of the same state ended');
-  add('job', "show a job's state, value and last error", (all) => all.showJob)
+  add('job', "show a job's state, value, steps and last error", (all) => all.showJob)
     .argument(...NAME)
     .argument('<id>', 'ID of the job');
   add('retry', 'enqueue dead jobs again', (all) => all.retryJobs)
     .argument(...NAME)
     .argument('[id...]', 'IDs of dead jobs, in the order in which to enqueue them')
     .option('--all', 'retry every dead job, and keep the order of each group');
+  add('run-now', 'make delayed jobs due, which also ends a sleep or the wait for a message', (all) => all.runJobsNow)
+    .argument(...NAME)
+    .argument('<id...>', 'IDs of delayed jobs');
   add('cancel', 'delete waiting, delayed, running or dead jobs', (all) => all.cancelJobs)
     .argument(...NAME)
     .argument('<id...>', 'IDs of the jobs');

@@ -56,8 +56,9 @@ function throwForCommand(error: unknown): never {
   throw error instanceof KvError && error.cause instanceof ClientError ? error.cause : error;
 }
 
+/** With the option `steps`, it sees the jobs of both kinds. */
 function queueOf(kv: Store, name: string): Queue<Uint8Array, Uint8Array> {
-  return kv.queue(name, bytes, { results: bytes });
+  return kv.queue(name, bytes, { results: bytes, steps: true });
 }
 
 async function summarize(kv: Store, name: string, group?: string): Promise<QueueSummary> {
@@ -136,10 +137,17 @@ export const retryJobs: Handler = ([name = '', ...ids], { all = false }) => {
     const queue = queueOf(kv, name);
     if (!all) return changeEach(name, ids, 'retried', 'dead job', (id) => queue.retry(id));
     const read: QueueReader = ({ key, rangeEnd }, options) => client.get(key, { rangeEnd, ...options, skipCount: true });
-    const retried = await requeueDeadJobs(new QueueKeys(name), read, ({ id }) => queue.retry(id));
+    const retried = await requeueDeadJobs(new QueueKeys(name, true), read, ({ id }) => queue.retry(id));
     return { ...changed('retried', retried), notes: retried === 0 ? await notesIfEmpty(kv, name) : [] };
   };
 };
+
+export const runJobsNow: Handler =
+  ([name = '', ...ids]) =>
+  async (kv) => {
+    const queue = queueOf(kv, name);
+    return changeEach(name, ids, 'made due', 'delayed job', (id) => queue.runNow(id));
+  };
 
 export const cancelJobs: Handler =
   ([name = '', ...ids]) =>
@@ -163,7 +171,7 @@ async function changeEach(
 }
 
 function changed(verb: string, count: number): Output {
-  return { json: { [verb]: count }, text: () => `${count} ${count === 1 ? 'job' : 'jobs'} ${verb}\n` };
+  return { json: { [verb.replace(' ', '_')]: count }, text: () => `${count} ${count === 1 ? 'job' : 'jobs'} ${verb}\n` };
 }
 
 const setPaused =

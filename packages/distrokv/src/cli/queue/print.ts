@@ -2,7 +2,7 @@
 // where a tab or a line feed would otherwise forge a column or a row.
 import { isUtf8 } from 'node:buffer';
 import { fromUtf8, utf8 } from '@distrokv/base';
-import type { JobResult, JobStatus, QueueCounts } from '@distrokv/kv';
+import type { FinishedStep, JobResult, JobStatus, QueueCounts } from '@distrokv/kv';
 import { formatDuration, measureText } from '@distrokv/pictures';
 import { escapeBytes, hexBytes } from '../output/escape.ts';
 import { renderTable } from '../output/table.ts';
@@ -72,7 +72,7 @@ function timeText(time: Date | undefined): string {
 
 export function jobText(job: Job | JobResult<Uint8Array>, { hex }: Style): string {
   const bytesText = (bytes: Uint8Array | undefined): string | undefined => bytes && (hex ? hexBytes(bytes) : escapeBytes(bytes));
-  const { error } = job;
+  const { error, steps = [], waitingFor } = job;
   const facts = {
     ID: safe(job.id),
     State: job.state,
@@ -80,6 +80,8 @@ export function jobText(job: Job | JobResult<Uint8Array>, { hex }: Style): strin
     Priority: job.priority,
     Attempts: job.attempts,
     Due: job.due && timeText(job.due),
+    'Sleeps in': waitingFor?.kind === 'sleep' ? safe(waitingFor.name) : undefined,
+    'Waits for': waitingFor?.kind === 'receive' ? safe(waitingFor.name) : undefined,
     Progress: job.progress === undefined ? undefined : jsonText(job.progress),
     Value: bytesText(job.value),
     Result: bytesText(job.result),
@@ -88,22 +90,19 @@ export function jobText(job: Job | JobResult<Uint8Array>, { hex }: Style): strin
   };
   const lines = Object.entries(facts).flatMap(([name, value]) => (value === undefined ? [] : [`${`${name}:`.padEnd(12)}${value}\n`]));
   const stack = error === undefined || error.stack === '' ? [] : error.stack.split('\n').map((line) => `  ${safe(line)}\n`);
-  return [...lines, ...stack].join('');
+  return [...lines, ...stack, ...(steps.length === 0 ? [] : ['Steps:\n']), ...steps.map(stepText)].join('');
 }
 
-export function jobJson({
-  id,
-  state,
-  group,
-  priority,
-  attempts,
-  due,
-  progress,
-  value,
-  result,
-  error,
-}: Job | JobResult<Uint8Array>): object {
-  return { id, state, group, priority, attempts, due, progress, ...bytesJson('value', value), ...bytesJson('result', result), error };
+function stepText({ name, time, result, error, timedOut }: FinishedStep): string {
+  const outcome = error === undefined ? (timedOut ? 'timed out' : result === undefined ? 'done' : jsonText(result)) : safe(error);
+  return `  ${timeText(time)}  ${safe(name)}: ${outcome}\n`;
+}
+
+export function jobJson(job: Job | JobResult<Uint8Array>): object {
+  const { id, state, group, priority, attempts, due, progress, value, result, error } = job;
+  const steps = job.steps?.map(({ timedOut, ...step }) => ({ ...step, timed_out: timedOut }));
+  const values = { ...bytesJson('value', value), ...bytesJson('result', result) };
+  return { id, state, group, priority, attempts, due, progress, ...values, error, steps, waiting_for: job.waitingFor };
 }
 
 /** The command does not know the queue's codec. As in an export, bytes that are not UTF-8 are in base64. */

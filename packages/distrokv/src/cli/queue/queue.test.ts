@@ -149,3 +149,34 @@ test('a wrong command line is a usage error, and a missing job or queue is named
   };
   for (const [words, expected] of Object.entries(cases)) assert.match(await run(words), expected, words);
 });
+
+test('a job shows its steps and what it waits for, and can be run now, retried and cancelled', async (t) => {
+  const { kv, run } = await setUp(t);
+  const queue = kv.queue('q', text, { steps: true });
+  await queue.send('', { id: 'job' });
+  const worker = queue.work(async (_, job) => {
+    await job.step(`charge${HOSTILE}`, () => ({ cents: 5 }));
+    await job.sleep('pause', '1d');
+    await job.receive('rating', { timeout: '1d' });
+    throw new PermanentError('no rating');
+  });
+  const waitsFor = (name: string): Promise<void> => waitUntil(async () => (await queue.get('job'))?.waitingFor?.name === name);
+  await waitsFor('pause');
+  const shown = await run('job q job');
+  assert.match(shown, /State: +delayed\n[^]*Sleeps in: +pause\n[^]*Steps:\n {2}\S+Z {2}charge/);
+  assert.ok(shown.endsWith(`charge${ESCAPED}: {"cents":5}\n`), shown);
+  assert.equal(await run('run-now q job'), '1 job made due\n');
+  await waitsFor('rating');
+  assert.match(await run('job q job'), /Waits for: +rating\n/);
+  assert.match(await run('job q job -w json'), /"result":{"cents":5}.*"waiting_for":{"name":"rating","kind":"receive","until":"/);
+  assert.equal(await run('run-now q job -w json'), '{"made_due":1}\n');
+  await queue.wait('job');
+  await worker[Symbol.asyncDispose]();
+  assert.match(await run('job q job'), /pause: done\n.*rating: timed out\n$/);
+  assert.match(await run('run-now q job'), /has no delayed job "job".*\n= 1$/);
+  assert.match(await run('list'), /^q\t0\t0\t0\t1\t/);
+  assert.match(await run('jobs q'), /^job\tdead\t/);
+  assert.equal(await run('retry q --all'), '1 job retried\n');
+  assert.equal(await run('cancel q job'), '1 job cancelled\n');
+  assert.equal(await kv.count({ prefix: 'q/' }), 0);
+});

@@ -1,0 +1,65 @@
+// Makes a job dead in a transaction that also has the writes of the worker's `onDead`.
+import { type etcdserverpb, priorityOf } from '@distrokv/proto';
+import { CancelScope } from '../cancel-scope.ts';
+import { KvError } from '../errors.ts';
+import type { Transaction } from '../space.ts';
+import { type Condition, createdAt, nothingNewer, unchanged } from '../spaces/commit.ts';
+import { findTrail } from './find-job.ts';
+import type { ClaimedJob } from './job-claims.ts';
+import type { Reason } from './job-outcomes.ts';
+import { type JobFacts, statusFrom } from './job-status.ts';
+import type { QueueConfig } from './queue-config.ts';
+import type { DeadJob } from './types.ts';
+
+export type OnDead<T> = (tx: Transaction<string>, job: DeadJob<T>) => unknown;
+
+export class DeathHook<T, R> {
+  readonly #queue: QueueConfig<T, R>;
+  readonly #onDead: OnDead<T>;
+  readonly #timeoutMs: number | undefined;
+
+  constructor(queue: QueueConfig<T, R>, onDead: OnDead<T>, timeoutMs: number | undefined) {
+    this.#queue = queue;
+    this.#onDead = onDead;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Commits `changes` while the job's claim is the latest one. Rejects if `onDead` or its transaction fails. */
+  async commit(job: ClaimedJob, reason: Reason, changes: readonly etcdserverpb.RequestOp[]): Promise<{ readonly succeeded: boolean }> {
+    const { session, keys, transact } = this.#queue;
+    const { id } = job.todo;
+    const lost = new KvError('lost', `job ${id} was cancelled or replaced, or its claim was lost`);
+    const isCurrent = [createdAt(job.busy, job.fence), unchanged(keys.of('tries', id), job.fence)].map((condition): Condition => ({
+      ...condition,
+      diagnose: (found) => condition.diagnose(found) && lost,
+    }));
+    let conditions = isCurrent;
+    const run = async (tx: Transaction<string>): Promise<void> => {
+      // The commit of a step that has timed out may still arrive, and `onDead` must not take that step for unfinished.
+      const trail = job.trail && (await findTrail(session, keys, id, 0, {}));
+      if (trail !== undefined) conditions = [...isCurrent, nothingNewer(keys.trail(id, 'step'), trail.revision)];
+      await this.#call(tx, statusFrom(this.#queue, reportOfDeath(job, reason), trail) as DeadJob<T>);
+    };
+    try {
+      await transact(run, {}, () => ({ conditions, changes }));
+      return { succeeded: true };
+    } catch (error) {
+      if (error !== lost) throw error;
+      return { succeeded: false };
+    }
+  }
+
+  async #call(tx: Transaction<string>, job: DeadJob<T>): Promise<void> {
+    const onDead = this.#onDead;
+    const work = Promise.resolve(onDead(tx, job));
+    using limit = new CancelScope(this.#queue.session.env.timers);
+    if (this.#timeoutMs !== undefined) limit.abortAfter(this.#timeoutMs);
+    if (!(await limit.waitFor(work, 0))) throw new KvError('lost', `it exceeded the timeout of ${this.#timeoutMs} ms`);
+    await work;
+  }
+}
+
+function reportOfDeath({ todo: { id, lane, group }, value }: ClaimedJob, failure: Reason): JobFacts {
+  const [priority, { attempts }] = [priorityOf(lane), failure];
+  return { id, state: 'dead', group: group?.name, pair: { value }, priority, dueMs: undefined, attempts, progress: undefined, failure };
+}

@@ -1,0 +1,53 @@
+// Turns what the store holds about a job into the public `JobStatus`.
+import { type Failure, type JobReport, type Trail, type TrailReport, reportTrail } from '@distrokv/proto';
+import { decodeBorrowed } from '../codecs/codec.ts';
+import { dateAt } from '../date.ts';
+import { codecOfMessage } from './messages.ts';
+import type { QueueConfig } from './queue-config.ts';
+import type { FinishedStep, JobStatus } from './types.ts';
+
+export interface JobFacts extends Omit<JobReport, 'pair' | 'failure' | 'hasSteps'> {
+  readonly pair: { readonly value: Uint8Array };
+  readonly failure: Omit<Failure, 'lane'> | undefined;
+}
+
+export function statusFrom<T, R>(queue: QueueConfig<T, R>, job: JobFacts, trail?: Trail): JobStatus<T> {
+  const { id, group, state, pair, priority, dueMs, attempts, progress, failure } = job;
+  const { finished, waitingFor: pending } = trail ? reportTrail(trail, state, dueMs) : {};
+  return {
+    id,
+    ...(group !== undefined && { group }),
+    state,
+    value: orUndefined(() => decodeBorrowed(queue.values, pair.value)),
+    priority,
+    due: dueMs === undefined ? undefined : dateAt(dueMs),
+    attempts,
+    progress,
+    error: failure && { message: failure.message, stack: failure.stack, time: dateAt(failure.timeMs) },
+    ...(finished && { steps: finished.map((step) => finishedStep(queue, step)) }),
+    ...(pending && {
+      waitingFor: { name: pending.name, kind: pending.kind === 'sleep' ? 'sleep' : 'receive', until: dateAt(pending.untilMs ?? 0) },
+    }),
+  };
+}
+
+function finishedStep<T, R>(queue: QueueConfig<T, R>, step: TrailReport['finished'][number]): FinishedStep {
+  const { name, kind, timeMs, result, message, failure, isTimedOut } = step;
+  return {
+    name,
+    kind,
+    time: dateAt(timeMs),
+    result: message ? orUndefined(() => decodeBorrowed(codecOfMessage(queue, name), message)) : result,
+    ...(failure !== undefined && { error: failure }),
+    ...(isTimedOut && { timedOut: true }),
+  };
+}
+
+/** A job often dies because a value cannot be decoded, and it must still be possible to see that. */
+function orUndefined<A>(decode: () => A): A | undefined {
+  try {
+    return decode();
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,132 @@
+// The calls on jobs that one attempt of a transaction has made: `send`, `cancel` and `notify`.
+//
+// A request may not both put and delete a key. So the calls on one job are merged where that has an obvious meaning, and are
+// refused otherwise.
+import { defined, equalBytes, fromUtf8 } from '@distrokv/base';
+import { removalOf } from '@distrokv/proto';
+import type { Call } from '../call.ts';
+import { mapKeyOf } from '../key-range.ts';
+import type { Session } from '../session.ts';
+import { type PlannedJob, asOneOperation, mergeSends, planSend } from './enqueue.ts';
+import { findJobAt } from './find-job.ts';
+import { type Decision, absenceOf, newMessage, planMessage } from './messages.ts';
+import { partsOf } from './queue.ts';
+import { type Plan, planOf } from './requests.ts';
+import { type NewJob, putJob, removeLeftovers } from './send.ts';
+
+/** Reads at the revision of the transaction, which is undefined until its first read. */
+type ReadAt = <A extends { readonly revision: number }>(read: (at: number | undefined) => Promise<A>) => Promise<A>;
+
+interface Calls {
+  readonly indexKey: Uint8Array;
+  send?: NewJob;
+  cancel?: Promise<Decision>;
+  /** By name. */
+  messages?: Map<string, Promise<Decision>>;
+}
+
+export class TransactionJobs {
+  readonly #session: Session;
+  readonly #options: Call;
+  readonly #read: ReadAt;
+  /** By index key. */
+  readonly #jobs = new Map<string, Calls>();
+  /** The sends that are a plain put, which the transaction buffers itself. */
+  readonly #puts: NewJob[] = [];
+
+  constructor(session: Session, options: Call, read: ReadAt) {
+    this.#session = session;
+    this.#options = options;
+    this.#read = read;
+  }
+
+  get indexKeys(): Uint8Array[] {
+    return Array.from(this.#jobs.values(), ({ indexKey }) => indexKey);
+  }
+
+  send(job: NewJob): void {
+    if (job.unlessDuplicate === undefined) return void this.#puts.push(job);
+    const calls = this.#callsOn(job.unlessDuplicate.indexKey);
+    if (calls.messages !== undefined) throw secondCall('send', calls);
+    calls.send = calls.send === undefined ? job : mergeSends(calls.send, job);
+  }
+
+  cancel(queue: object, id: string): Promise<boolean> {
+    const { keys } = partsOf('cancel', this.#session, queue).config;
+    const calls = this.#callsOnStored('cancel', keys.of('job', id), id);
+    if (calls.messages !== undefined) throw secondCall('cancel', calls);
+    calls.cancel = this.#read(async (at = 0): Promise<Decision> => {
+      const stored = await findJobAt(this.#session, keys, id, at, this.#options);
+      const removal = removalOf(keys, stored);
+      const result = removal !== undefined && removal.expected !== stored.job;
+      return { ...(removal ? planOf(removal) : absenceOf(keys, stored)), result, revision: stored.revision };
+    });
+    return resultOf(calls.cancel);
+  }
+
+  notify(queue: object, id: string, name: string, value: unknown): Promise<boolean> {
+    const { config } = partsOf('notify', this.#session, queue);
+    if (!config.keys.hasSteps) throw new TypeError('notify: the queue needs the option steps: true');
+    const message = newMessage(config, id, name, value);
+    const calls = this.#callsOnStored('notify', config.keys.of('job', id), id);
+    if (calls.messages?.has(name) === true) throw secondCall('notify', calls);
+    const decision = this.#read((at = 0) => planMessage(config, message, at, this.#options));
+    (calls.messages ??= new Map()).set(name, decision);
+    return resultOf(decision);
+  }
+
+  /** Waits for the calls that the function has not awaited, and rejects if any call has. */
+  async finish(): Promise<void> {
+    for (const { cancel, messages = [] } of this.#jobs.values()) {
+      await cancel;
+      for (const [, decision] of messages) await decision;
+    }
+  }
+
+  /** The function never sees the duplicates that this reads, so they need not come from its snapshot. */
+  async plan(): Promise<PlannedJob[]> {
+    return (await Promise.all(Array.from(this.#jobs.values(), (calls) => this.#planOne(calls)))).flat();
+  }
+
+  async #planOne({ send, cancel, messages = new Map<string, Promise<Decision>>() }: Calls): Promise<PlannedJob[]> {
+    const removal = await cancel;
+    if (send !== undefined && removal !== undefined && removal.changes.length > 0) return [asOneOperation(succession(removal, send))];
+    const decisions = [...(removal ? [removal] : []), ...(await Promise.all(messages.values()))];
+    return [...decisions.map(asOneOperation), ...(send ? [await planSend(this.#session, send, this.#options)] : [])];
+  }
+
+  #callsOn(indexKey: Uint8Array): Calls {
+    const identity = mapKeyOf(indexKey);
+    const calls = this.#jobs.get(identity) ?? { indexKey };
+    this.#jobs.set(identity, calls);
+    return calls;
+  }
+
+  /** For a call that decides by the stored job, and so would miss what this transaction has done to it. */
+  #callsOnStored(method: string, indexKey: Uint8Array, id: string): Calls {
+    const calls = this.#callsOn(indexKey);
+    if (calls.send !== undefined || calls.cancel !== undefined || this.#puts.some((job) => job.id === id)) throw secondCall(method, calls);
+    return calls;
+  }
+}
+
+/** If the function does not await the result, `finish` reports its failure. */
+function resultOf(decision: Promise<Decision>): Promise<boolean> {
+  const result = decision.then((each) => each.result);
+  result.catch(() => undefined);
+  return result;
+}
+
+/** Removes a job, and sends another with its ID. */
+function succession({ conditions, changes }: Plan, { queue, key, value, id }: NewJob): Plan {
+  const puts = putJob(queue, defined(queue.readTodo(key), 'the key of a new job'), value);
+  const written = [key, queue.of('job', id)];
+  const kept = changes.filter(
+    ({ request }) => request?.case !== 'requestDeleteRange' || !written.some((each) => equalBytes(each, request.value.key)),
+  );
+  return { conditions, changes: [...kept, ...puts, ...(queue.hasSteps ? removeLeftovers(queue, id) : [])] };
+}
+
+function secondCall(method: string, { indexKey }: Calls): TypeError {
+  return new TypeError(`${method}: the transaction has already sent, cancelled or notified ${fromUtf8(indexKey)}; use another transaction`);
+}
