@@ -8,6 +8,7 @@
 // that it introduces the same bug.
 import { backupMutations } from './backup-mutations.ts';
 import type { Mutation, Patch } from './mutation-types.ts';
+import { stepMutations } from './step-mutations.ts';
 
 /**
  * Makes every member advance the lease clock. Normally only the leader does, to save traffic. The clock must be correct
@@ -292,6 +293,7 @@ export const mutations: readonly Mutation[] = [
     scenario: 'job-failures',
     ciSeed: 88,
   },
+  ...stepMutations,
   // --- Exactly once ---
   {
     name: 'write sessions: the outcome of a write is forgotten',

@@ -12,6 +12,7 @@
 // - records.ts: an index agrees with its records through writes, expiry, migrations and crashes.
 // - job-groups.ts: the jobs of a group run one at a time and in order, together with the queue's other features.
 // - job-failures.ts: a worker that lives reports each failure that it has stored, once.
+// - job-steps.ts: each transactional step is applied once and in order, and no job replays the steps of another.
 // - registrations.ts: a registered key exists exactly while its process runs, and never replaces a successor's.
 // - stress.ts: the cluster stays available through silent connections, slow disks, stalls and large requests.
 // - backup.ts: a restore reproduces a state that the cluster really had, or is rejected.
@@ -54,6 +55,7 @@ import { periodicSyncScenario } from './periodic-sync.ts';
 import { recordsScenario } from './records.ts';
 import { jobFailuresScenario } from './job-failures.ts';
 import { jobGroupsScenario } from './job-groups.ts';
+import { jobStepsScenario } from './job-steps.ts';
 import { registrationsScenario } from './registrations.ts';
 import { repairScenario } from './repair.ts';
 import { ScenarioWitness } from './scenario-witness.ts';
@@ -72,6 +74,7 @@ export type ScenarioName =
   | 'registrations'
   | 'job-groups'
   | 'job-failures'
+  | 'job-steps'
   | 'repair'
   | 'periodic-sync'
   | 'exactly-once'
@@ -111,6 +114,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   registrations: registrationsScenario,
   'job-groups': jobGroupsScenario,
   'job-failures': jobFailuresScenario,
+  'job-steps': jobStepsScenario,
   repair: repairScenario,
   'periodic-sync': periodicSyncScenario,
   'exactly-once': exactlyOnceScenario,
@@ -192,6 +196,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 100 === 58) return 'registrations';
   if (seed % 100 === 78) return 'job-groups';
   if (seed % 100 === 88) return 'job-failures';
+  if (seed % 100 === 98) return 'job-steps';
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 54) return 'periodic-sync';
   if (seed % 50 === 24) return 'backup-closes';

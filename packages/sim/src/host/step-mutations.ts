@@ -1,0 +1,21 @@
+// The mutations of jobs with steps. See mutations.ts.
+import type { Mutation } from './mutation-types.ts';
+
+export const stepMutations: readonly Mutation[] = [
+  {
+    name: 'steps: a transaction is not fenced by its claim',
+    file: 'kv/dist/queue/steps.js',
+    find: '{ holding: this.#trail.claim }',
+    replace: '{}',
+    scenario: 'job-steps',
+    ciSeed: 98,
+  },
+  {
+    name: 'steps: a timeout ignores a message that has just come',
+    file: 'kv/dist/queue/job-trail.js',
+    find: ', isAbsent(key)]',
+    replace: ']',
+    scenario: 'job-steps',
+    ciSeed: 98,
+  },
+];
