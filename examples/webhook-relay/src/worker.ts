@@ -63,28 +63,6 @@ export function startWorker({ customers, events, deliveries }: Data, config: Con
     metrics.attempts.inc({ outcome: 'delivered' });
   }
 
-  /** Moves the failure of a dead job to its event, and removes the job. Repeating this does no harm. */
-  async function markFailed(jobId: string): Promise<void> {
-    const message = (await deliveries.get(jobId))?.error?.message ?? '';
-    const error = PUBLIC_MESSAGE.test(message) ? message : 'the attempt did not finish';
-    const isDead = await events.transaction(async (tx) => {
-      const key = await tx.in(deliveries.dead).get(jobId);
-      if (key === undefined) return false;
-      const event = await tx.get(key);
-      if (event?.status === 'pending' && event.jobId === jobId) tx.set(key, { ...event, status: 'failed', error }, { ttl: KEEP });
-      return true;
-    });
-    if (isDead) await deliveries.cancel(jobId);
-  }
-
-  /** A crash can skip `onFailure`, but the job then stays among the dead ones. */
-  async function sweep(): Promise<void> {
-    for await (const jobId of deliveries.dead.keys()) {
-      if (stopping.aborted) return;
-      await markFailed(jobId).catch(console.error);
-    }
-  }
-
   // If the worker cannot go on, its promise `ended` rejects, and Node ends the process.
   deliveries.work(deliver, {
     concurrency: 32,
@@ -93,15 +71,18 @@ export function startWorker({ customers, events, deliveries }: Data, config: Con
     timeout: `${config.TIMEOUT_SECONDS}s`,
     ttl: '10s',
     signal: stopping,
-    async onFailure({ job, error, isDead }) {
+    onFailure({ job, error, isDead }) {
       const cause = error instanceof Error && error.cause instanceof Error ? ` (${error.cause.message})` : '';
       console.warn(`attempt ${job.attempt} of job ${job.id} failed: ${String(error)}${cause}`);
       metrics.attempts.inc({ outcome: isDead ? 'failed' : 'retried' });
-      if (isDead) await markFailed(job.id);
     },
+    // This is committed together with the job's death, so no crash can leave the event pending.
+    async onDead(tx, { id, value: key, error: { message } }) {
+      if (key === undefined) return;
+      const event = await tx.in(events).get(key);
+      const error = PUBLIC_MESSAGE.test(message) ? message : 'the attempt did not finish';
+      if (event?.status === 'pending' && event.jobId === id) tx.in(events).set(key, { ...event, status: 'failed', error }, { ttl: KEEP });
+    },
+    keepDead: '1d',
   });
-
-  void sweep().catch(console.error);
-  const timer = setInterval(() => void sweep().catch(console.error), 60_000);
-  stopping.addEventListener('abort', () => clearInterval(timer));
 }

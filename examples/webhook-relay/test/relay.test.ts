@@ -87,15 +87,16 @@ test('the log names the cause of a failure, and the customer sees no address', a
   const warn = t.mock.method(console, 'warn', () => {});
   await relay.addCustomer('ada');
   await relay.send('ada', 'e1');
-  const worker = relay.data.deliveries.work(() => Promise.reject(new Error('10.0.0.1:2379: no leader')), { attempts: 1 });
-  await until(async () => (await relay.data.deliveries.counts()).dead === 1);
-  await worker[Symbol.asyncDispose]();
+  const get = t.mock.method(relay.data.customers, 'get', () => Promise.reject(new Error('10.0.0.1:2379: no leader')));
   relay.work();
+  await relay.untilStatus('ada', 'e1', 'failed');
+  get.mock.restore();
   await relay.send('ada', 'e2');
   for (const [id, error] of Object.entries({ e1: 'the attempt did not finish', e2: 'the receiver did not respond' })) {
     await relay.untilStatus('ada', id, 'failed');
     assert.equal((await relay.data.events.get(['ada', id]))?.error, error);
   }
+  await until(() => warn.mock.callCount() >= 4);
   assert.match(String(warn.mock.calls.at(-1)?.arguments[0]), /^attempt 2 .* failed: .*did not respond \(.+\)$/);
 });
 
@@ -195,7 +196,7 @@ test('an event whose attempts time out is marked as failed, and can be retried',
     await relay.kv.clock.advance('600s');
   }
   await relay.untilStatus('ada', 'e1', 'failed');
-  assert.match(await (await relay.call('GET', '/metrics')).text(), /^relay_attempts_total{outcome="failed"} 1$/m);
+  await until(async () => /^relay_attempts_total{outcome="failed"} 1$/m.test(await (await relay.call('GET', '/metrics')).text()));
 
   isUp = true;
   await relay.call('POST', '/customers/ada/events/e1/retry');
@@ -217,18 +218,6 @@ test('the relay follows no redirect, and calls no origin that has left the list'
     relay.received.map(({ id }) => id),
     ['e1', 'e1'],
   );
-});
-
-test('a job that died without a call of onFailure marks its event at the next start', async (t) => {
-  const { data, addCustomer, send, work, untilStatus } = await setUp(t);
-  await addCustomer('ada');
-  await send('ada', 'e1');
-  const worker = data.deliveries.work(() => Promise.reject(new Error('lost in a crash')), { attempts: 1 });
-  await until(async () => (await data.deliveries.counts()).dead === 1);
-  await worker[Symbol.asyncDispose]();
-  work();
-  await untilStatus('ada', 'e1', 'failed');
-  await until(async () => (await data.deliveries.counts()).dead === 0);
 });
 
 test("a feed starts with a snapshot, resumes from Last-Event-ID, and shows only its customer's events", async (t) => {
