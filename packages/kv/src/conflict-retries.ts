@@ -4,7 +4,7 @@
 // cause conflicts. Conflicts with other processes are retried with jittered exponential backoff, until a time budget is
 // used up.
 import { deferred, hex } from '@distrokv/base';
-import { isPassing } from './errors.ts';
+import { KvError, isPassing } from './errors.ts';
 import type { Session } from './session.ts';
 
 const RETRY_BUDGET_MS = 10_000;
@@ -16,6 +16,11 @@ const MAX_BACKOFF_MS = 64;
  * writer queued behind it.
  */
 const MAX_KEY_HOLD_MS = 5000;
+
+/** Turns the last conflict of a call whose time for retries has ended into its error. The call has had no effect, and can be repeated. */
+export function gaveUp({ code, message, key, revision }: KvError): KvError {
+  return new KvError(code, message, { reason: 'contended', key, revision });
+}
 
 export class ConflictRetries implements Disposable {
   readonly #session: Session;

@@ -4,7 +4,7 @@ import { quote } from '@distrokv/base';
 import type { ClientError } from '@distrokv/client';
 
 /**
- * Why a call was rejected. It refines the codes `refused`, `too-large` and `unreachable`. Later versions may add reasons.
+ * Why a call was rejected. It refines the codes `refused`, `too-large`, `unreachable` and `conflict`. Later versions may add reasons.
  *
  * - `no-leader`: the cluster is electing a leader, or has lost its quorum.
  * - `unavailable`: the member is stopping, or could not complete a read in time.
@@ -17,6 +17,8 @@ import type { ClientError } from '@distrokv/client';
  * - `unsupported`: the server does not implement the call.
  * - `request-size`, `operation-count`: the request exceeds the server's limit on bytes, or on operations in a
  *   transaction.
+ * - `indexed`: the key belongs to an indexed space, and the write did not go through the result of `indexed`.
+ * - `contended`: other writers kept changing the same keys for as long as the call retried.
  * - `stopped`: an embedded store has stopped after a fatal error. Close it, and open it again.
  */
 export type KvErrorReason =
@@ -31,11 +33,14 @@ export type KvErrorReason =
   | 'unsupported'
   | 'request-size'
   | 'operation-count'
+  | 'indexed'
+  | 'contended'
   | 'stopped';
 
 /** The first match wins. A message can combine those of several endpoints, so the patterns are not anchored. */
 const BY_MESSAGE: readonly (readonly [RegExp, KvErrorReason])[] = [
-  // This comes first, because the prefix in its message may be any text.
+  // These come first, because the prefix in their messages may be any text.
+  [/etcdserver: write bypasses an index/, 'indexed'],
   [/etcdserver: quota exceeded/, 'quota-exceeded'],
   [/database space exceeded/, 'no-space'],
   [/etcdserver: no leader/, 'no-leader'],
@@ -64,7 +69,7 @@ export function reasonOf({ code, message, status, reasons }: ClientError): KvErr
 
 /** Whether the reason passes without an operator or a change to the call. */
 export function isTemporary(reason: KvErrorReason | undefined): boolean {
-  return reason === 'no-leader' || reason === 'unavailable' || reason === 'overloaded';
+  return reason === 'no-leader' || reason === 'unavailable' || reason === 'overloaded' || reason === 'contended';
 }
 
 /** Returns the server's message, followed by the details of the request and the remedy where those are known. */

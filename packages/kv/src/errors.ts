@@ -43,11 +43,11 @@ export interface KvErrorOptions extends CodedErrorOptions {
  * ```
  */
 export class KvError extends CodedError<KvErrorCode> {
-  /** For `refused`, `too-large` and `unreachable`, the kind of failure, if it is a known one. */
+  /** For `refused`, `too-large`, `unreachable` and `conflict`, the kind of failure, if it is a known one. */
   readonly reason: KvErrorReason | undefined;
   /**
    * True if the call had no effect and the same call may succeed later: the cluster was unreachable, without a leader or
-   * overloaded, or a lock was `busy`.
+   * overloaded, a lock was `busy`, or the call gave up after conflicts with other writers.
    */
   readonly retryable: boolean;
   /** True if the write may have been applied, or may still be. Read the key before retrying. */
@@ -122,7 +122,8 @@ export function orRolledBack(error: unknown): unknown {
 
 /** Whether a call has failed because of an outage or an overload, with or without an effect (see `throwAfterEffect`). */
 export function isPassing(error: unknown): error is KvError {
-  return error instanceof KvError && (error.retryable || error.code === 'unknown-outcome' || isPassing(error.cause));
+  if (!(error instanceof KvError) || error.reason === 'contended') return false;
+  return error.retryable || error.code === 'unknown-outcome' || isPassing(error.cause);
 }
 
 function soleKeyOf({ request }: ClientError): Uint8Array | undefined {
@@ -131,7 +132,9 @@ function soleKeyOf({ request }: ClientError): Uint8Array | undefined {
 }
 
 export function isTooLarge(error: ClientError): boolean {
-  return error.code === 'refused' && TOO_LARGE.test(error.message) && reasonOf(error) !== 'quota-exceeded';
+  if (error.code !== 'refused' || !TOO_LARGE.test(error.message)) return false;
+  const reason = reasonOf(error);
+  return reason !== 'quota-exceeded' && reason !== 'indexed';
 }
 
 /** Whether the server rejected a write because the lease that it names has expired or was revoked. */

@@ -10,6 +10,7 @@ export * from './numbered-write.ts';
 export * from './write-summary.ts';
 export * from './recipes/contenders.ts';
 export * from './recipes/group-order.ts';
+export * from './recipes/index-guard.ts';
 export * from './recipes/queue-control.ts';
 export * from './recipes/queue-jobs.ts';
 export * from './recipes/queue-keys.ts';

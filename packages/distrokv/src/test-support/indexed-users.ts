@@ -1,6 +1,6 @@
 // An indexed space of users, for the tests of indexes.
 import type { TestContext } from 'node:test';
-import { type IndexedSpace, type Listing, type Space, indexed, json } from '@distrokv/kv';
+import { type IndexedSpace, type Listing, type Space, type Store, type Transaction, indexed, json } from '@distrokv/kv';
 import { type Fixture, type Interceptor, setUp } from './store-fixture.ts';
 
 export interface User {
@@ -24,7 +24,17 @@ export async function ids(listing: Listing<[string, User]>): Promise<string> {
   return (await listing.toArray()).map(([id]) => id).join('');
 }
 
+/** Writes to `users/` without keeping its indexes, as any client can on etcd. The read makes the transaction compare the definition. */
+export function bypass(kv: Store, write: (tx: Transaction<string, string>) => void): Promise<void> {
+  return kv.transaction(async (tx) => {
+    await tx.get('users.index/state');
+    write(tx);
+  });
+}
+
 interface UsersFixture extends Fixture {
+  /** Writes a record past the indexes, or deletes it. A string is stored as it is. */
+  readonly force: (id: string, value: User | string | undefined) => Promise<void>;
   readonly plain: Space<User>;
   readonly users: IndexedSpace<User, string, typeof INDEXES>;
 }
@@ -34,5 +44,9 @@ export async function setUpUsers(t: TestContext, interceptor?: Interceptor): Pro
   const plain = fixture.kv.space('users/', json<User>());
   const users = indexed(plain, { version: 1, indexes: INDEXES });
   await users.migrate();
-  return { ...fixture, plain, users };
+  const force: UsersFixture['force'] = (id, value) =>
+    bypass(fixture.kv, (tx) =>
+      value === undefined ? tx.delete(`users/${id}`) : tx.set(`users/${id}`, typeof value === 'string' ? value : JSON.stringify(value)),
+    );
+  return { ...fixture, plain, users, force };
 }

@@ -34,7 +34,7 @@ test('concurrent transactions that look for an overlap by an index of dates book
 });
 
 test('a transaction runs again exactly if another writer changes what it has read by an index', async (t) => {
-  const { users, plain } = await setUpUsers(t);
+  const { users, force } = await setUpUsers(t);
   const cases: readonly (readonly [name: string, runs: number, write: () => Promise<unknown>])[] = [
     ['an insertion', 2, () => users.set(...member('new', 3))],
     ['a move into the range', 2, () => users.set(...member('far', 3))],
@@ -50,7 +50,7 @@ test('a transaction runs again exactly if another writer changes what it has rea
     for (const [name, wanted, write] of cases) {
       await users.clear({});
       await users.setMany([member('a', 2), member('stale', 3), member('b', 4), member('far', reverse ? 0 : 6)]);
-      await plain.delete('stale');
+      await force('stale', undefined);
       let runs = 0;
       await users.transaction(async (tx) => {
         await tx.by.team.list({ prefix: ['t'], limit: 2, reverse });
@@ -127,11 +127,11 @@ test('count agrees with list, also while entries outlive their records', async (
 });
 
 test('clear by an index deletes more records than a transaction holds, and no others', async (t) => {
-  const { kv, users, plain } = await setUpUsers(t);
+  const { kv, users, plain, force } = await setUpUsers(t);
   for (const i of numbers(4)) await users.setMany(numbers(30).map((j) => member(`${30 * i + j}`, 0, 30 * i + j < 110 ? 't' : 'u')));
   for (const id of ['10', '11', '119'])
     await users.update(id, (old) => ({ ...(old as User), tags: numbers(id === '119' ? 2 : 50).map(String) }));
-  await plain.set('3', user('3', { team: 'stale' }));
+  await force('3', user('3', { team: 'stale' }));
   const unbuilt = indexed(plain, { version: 2, indexes: { ...INDEXES, new: INDEXES.email } });
   await Promise.all([assert.rejects(unbuilt.by.new.clear({}), { kind: 'incomplete' }), unbuilt.touch('1', '1d')]);
   for (const bounds of [{ key: undefined }, { lt: undefined }, { limit: 1 }, undefined])
@@ -201,12 +201,13 @@ test('concurrent updates of one record share commits, and keep their order and t
 test('if another writer overtakes every long batch of updates, they keep their order, and only a faulty one fails', async (t) => {
   let rival = (): Promise<unknown> => Promise.resolve();
   let requests = 0;
-  const { users, admin, until } = await setUpUsers(t, async (_path, send) => {
+  const { users, connect, until } = await setUpUsers(t, async (_path, send) => {
     if (++requests % 12 === 0) await rival();
     return send();
   });
   await users.set('a', user('a'));
-  rival = () => admin.put('users/a', '', { ignoreValue: true });
+  const other = indexed(connect().space('users/', json<User>()), { version: 1, indexes: INDEXES });
+  rival = () => other.touch('a', '1d');
   const raise = (old = user('a')): User => user(`a${old.rank}`, { rank: old.rank + 1 });
   const inflate = (old?: User): User => ({ ...raise(old), padding: 'x'.repeat(1_700_000) }) as User;
   // The first update runs alone. The others are halved until they are five, so the sixth ends a batch.

@@ -2,9 +2,9 @@
 // application start in both orders. Each must work, or reject with a remedy that works.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { fromUtf8 } from '@distrokv/base';
+import { fromUtf8, utf8 } from '@distrokv/base';
 import { type Client, ClientError, createClient } from '@distrokv/client';
-import { type IndexDefinition, IndexError, type IndexedOptions, type IndexedSpace, indexed, json, storeOn } from '@distrokv/kv';
+import { type IndexDefinition, IndexError, type IndexedOptions, type IndexedSpace, indexed, json, rollBack, storeOn } from '@distrokv/kv';
 import { OwnChannel } from '@distrokv/server';
 import { CLEAN, type User, user } from '../test-support/indexed-users.ts';
 import { clientEnv, createTestEnvironment, startMember } from '../testing/memory-member.ts';
@@ -54,6 +54,7 @@ interface World {
   readonly admin: Client;
   /** Starts a process. Its requests fail while `fails` returns true. */
   readonly launch: (prefix: `${string}/`, release: Release, fails?: () => boolean) => Users;
+  readonly rollBack: (prefix: string) => Promise<unknown>;
   readonly until: <A>(work: Promise<A>) => Promise<A>;
 }
 
@@ -82,7 +83,8 @@ async function setUpWorld(t: TestContext): Promise<World> {
     });
     return indexed(storeOn(client, { env, close: async () => {} }).space(prefix, json<User>()), release);
   };
-  return { admin, launch, until: (work) => time.until(work) };
+  const operator = storeOn(admin, { env, close: async () => {} });
+  return { admin, launch, rollBack: (prefix) => rollBack(operator, utf8(prefix)), until: (work) => time.until(work) };
 }
 
 /** One space, on which the old release is running. */
@@ -133,10 +135,20 @@ class Trial {
     try {
       await this.#write(this.#running);
     } catch (error) {
+      // A rewrite drops a replaced index at its start, and nothing can ensure uniqueness until it has been built again.
+      const hasLostIndex = this.#change.rewrite !== undefined && !('email' in this.#change.indexes);
+      if (!isFinished && hasLostIndex && error instanceof IndexError && error.kind === 'incomplete') return this.#use(OLD);
       if (!(isFinished && error instanceof IndexError && error.kind === 'outdated')) throw error;
-      assert.match(error.message, new RegExp(`roll back .* as version ${version + 1}`));
       await assert.rejects(this.#launch(OLD).migrate(), { kind: 'outdated' });
-      return this.#use({ ...OLD, version: version + 1 });
+      if (this.#change.rewrite !== undefined) {
+        assert.match(error.message, new RegExp(`roll back .* as version ${version + 1}`));
+        return this.#use({ ...OLD, version: version + 1 });
+      }
+      assert.match(error.message, new RegExp(`distrokv index rollback "${this.#name}/"`));
+      // A migrator that has crashed counts as alive for five seconds.
+      await this.#world.admin.delete(`${this.#name}.index/running/`, { prefix: true });
+      await this.#world.rollBack(`${this.#name}/`);
+      return this.#use(OLD);
     }
     if (!isFinished) return this.#use(OLD);
     // An index has been dropped, and only reading it is rejected.

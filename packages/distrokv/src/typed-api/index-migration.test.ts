@@ -7,10 +7,15 @@ import { runInNewContext } from 'node:vm';
 import { type Deferred, deferred, utf8 } from '@distrokv/base';
 import { type IndexDefinition, type MigrateProgress, type Space, bytes, indexed, json } from '@distrokv/kv';
 import { quotapb } from '@distrokv/proto';
-import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
+import { CLEAN, INDEXES, type User, bypass, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
 import { setUp, track } from '../test-support/store-fixture.ts';
 
 const RANKED = { ...INDEXES, rank: { key: ({ rank }: User): number => rank, unique: true } };
+
+/** Returns an `onProgress` that calls `action` after each batch of the backfill. */
+function afterBatch(action: () => void): (progress: MigrateProgress) => void {
+  return ({ step, done }) => void (step === 'backfill' && done > 0 && action());
+}
 
 async function fill(space: Space<User>, count: number): Promise<void> {
   for (let first = 0; first < count; first += 50)
@@ -35,7 +40,10 @@ test('an interrupted backfill resumes, and its index is kept but not read meanwh
   const next = indexed(plain, { version: 2, indexes: RANKED });
   await next.set('0', user('early', { rank: -1 }));
   const stop = new AbortController();
-  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: () => stop.abort() }), { code: 'cancelled', maybeApplied: true });
+  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: afterBatch(() => stop.abort()) }), {
+    code: 'cancelled',
+    maybeApplied: true,
+  });
   await assert.rejects(next.by.rank.find(0), { kind: 'incomplete', index: 'rank' });
   assert.equal((await users.by.email.find('early'))?.[0], '0');
   await next.set('1', user('behind', { rank: -2 }));
@@ -44,22 +52,26 @@ test('an interrupted backfill resumes, and its index is kept but not read meanwh
   // A new start would report the first 100 again.
   assert.deepEqual(
     progress,
-    [200, 251].map((done) => ({ step: 'backfill', done, total: 251 })),
+    [100, 200, 251].map((done) => ({ step: 'backfill', done, total: 251 })),
   );
   assert.deepEqual([await next.verify(), await count('users.index/progress')], [{ ...CLEAN, records: 252 }, 0]);
 });
 
 test('a duplicate or an unreadable record stops a migration until it is corrected or skipped', async (t) => {
-  const { kv, users, plain, count } = await setUpUsers(t);
+  const { kv, users, plain, count, force } = await setUpUsers(t);
   await users.setMany([['1', user('a')], ['2', user('b')]]); // prettier-ignore
-  const before = [await kv.get('users.index/state'), await count('users.index/')];
+  const stored = async (): Promise<unknown> => [
+    { ...(await kv.space('users.index/', json<object>()).get('state')), replaced: 0 },
+    await count('users.index/'),
+  ];
+  const before = await stored();
   const next = indexed(plain, { version: 2, indexes: RANKED });
   await assert.rejects(next.migrate(), { kind: 'duplicate', index: 'rank', message: /"users\/2" .* "users\/1"/ });
   // A library that cannot undo a migration can work with this definition too.
-  assert.deepEqual([await kv.get('users.index/state'), await count('users.index/')], before);
+  assert.deepEqual(await stored(), before);
   await users.set('2', user('b', { rank: 2 }));
-  await kv.set('users/3', 'not JSON');
-  await kv.set('users/4', 'null');
+  await force('3', 'not JSON');
+  await force('4', 'null');
   await assert.rejects(next.migrate(), { code: 'unreadable', message: /"users\/3"/ });
   const skipped: string[] = [];
   await next.migrate({ onUnreadable: ({ message }) => skipped.push(/users\/\d/.exec(message)?.[0] ?? message) });
@@ -74,8 +86,8 @@ test('an index is dropped beside older writers, who cannot damage a later one of
   const progress: MigrateProgress[] = [];
   await without.migrate({ onProgress: (each) => progress.push(each) });
   assert.deepEqual(
-    progress,
-    [100, 150].map((done) => ({ step: 'drop', done, total: 150 })),
+    progress.filter(({ step }) => step === 'drop'),
+    [0, 100, 150].map((done) => ({ step: 'drop', done, total: 150 })),
   );
   await users.migrate();
   await users.set('1', user('a', { tags: ['x'] }));
@@ -113,7 +125,7 @@ test('a backfill finishes beside a writer that never leaves a record alone, and 
   assert.deepEqual(await next.verify(), { ...CLEAN, records: 150 });
   let closing: Promise<void> | undefined;
   const last = indexed(plain, { version: 3, indexes: {} });
-  await assert.rejects(last.migrate({ onProgress: () => void (closing ??= kv.close()) }), { code: 'closed' });
+  await assert.rejects(last.migrate({ onProgress: ({ step }) => void (step === 'drop' && (closing ??= kv.close())) }), { code: 'closed' });
   await closing;
 });
 
@@ -145,7 +157,7 @@ test('no call leaves a listener on its signal, a key behind, or a reference to i
   await advance(10_000);
   setFlagsFromString('--expose-gc');
   (runInNewContext('gc') as () => void)();
-  assert.deepEqual([getEventListeners(signal, 'abort'), await count('users'), definitions[0]?.deref()], [[], 1, undefined]);
+  assert.deepEqual([getEventListeners(signal, 'abort'), await count('users'), definitions[0]?.deref()], [[], 2, undefined]);
   await kv.close();
 });
 
@@ -172,7 +184,7 @@ test('a record that is moved behind a running rewrite gets the new shape too', a
   await fill(users, 150);
   const next = indexed(plain, { version: 2, indexes: INDEXES, rewrite: (old) => ({ ...old, team: 'new' }) });
   const stop = new AbortController();
-  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: () => stop.abort() }), { code: 'cancelled' });
+  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: afterBatch(() => stop.abort()) }), { code: 'cancelled' });
   await assert.rejects(indexed(plain, { version: 3, indexes: INDEXES }).migrate(), /rewrite of version 2 is unfinished/);
   await next.transaction(async (tx) => {
     tx.set('0', (await tx.get('1149')) as User);
@@ -188,16 +200,16 @@ test('a record does not delete the entry of its duplicate in an index that is be
   await users.set('2', user('late'));
   const next = indexed(plain, { version: 2, indexes: RANKED });
   const stop = new AbortController();
-  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: () => stop.abort() }), { code: 'cancelled' });
+  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: afterBatch(() => stop.abort()) }), { code: 'cancelled' });
   await next.set('2', user('late', { rank: -1 }));
   await assert.rejects(next.set('3', user('c')), { kind: 'duplicate', index: 'rank' });
 });
 
 test('a dry run names every record at fault, and neither it nor a rewrite that must fail changes anything', async (t) => {
-  const { kv, users, plain, admin } = await setUpUsers(t);
+  const { users, plain, admin, force } = await setUpUsers(t);
   await fill(users, 150);
   await users.setMany([['2', user('x', { rank: 1 })], ['3', user('y', { rank: 149 })]]); // prettier-ignore
-  await kv.set('users/4', 'not JSON');
+  await force('4', 'not JSON');
   const revision = async (): Promise<unknown> => (await admin.get('users/')).header?.revision;
   const before = await revision();
   const next = indexed(plain, { version: 2, indexes: RANKED });
@@ -222,7 +234,7 @@ test('the previous version waits for a running migration, and neither its writes
   });
   await fill(users, 150);
   const next = indexed(plain, { version: 2, indexes: RANKED });
-  const migration = track(next.migrate({ onProgress: () => void (gate ??= deferred()) }));
+  const migration = track(next.migrate({ onProgress: afterBatch(() => void (gate ??= deferred())) }));
   await until(() => isHolding);
   const calls = [users.set('1', user('old')), users.migrate(), users.transaction(async (tx) => tx.delete('1000'))];
   const tracked = calls.map(track);
@@ -238,7 +250,7 @@ test('a write of the previous version succeeds if the migration for which it wai
   await fill(users, 150);
   await users.set('2', user('duplicate'));
   let write: { state: string } | undefined;
-  const onProgress = (): void => void (write ??= track(users.delete('2')));
+  const onProgress = afterBatch(() => void (write ??= track(users.delete('2'))));
   await assert.rejects(indexed(plain, { version: 2, indexes: RANKED }).migrate({ onProgress }), { kind: 'duplicate' });
   await until(() => write?.state !== 'pending');
   assert.equal(write?.state, 'resolved');
@@ -247,30 +259,70 @@ test('a write of the previous version succeeds if the migration for which it wai
 test('concurrent migrators rewrite each record once', async (t) => {
   const { users, plain } = await setUpUsers(t);
   await fill(users, 250);
-  const rewrite = (old: User): User => ({ ...old, rank: 100 * old.rank });
+  const rewrite = (old: User): User => (old.team === 'new' ? old : { ...old, team: 'new', rank: 100 * old.rank });
   await Promise.all([1, 2, 3].map(() => indexed(plain, { version: 2, indexes: RANKED, rewrite }).migrate()));
+  const entries = await Promise.all(Array.from({ length: 250 }, (_, i) => plain.entry(`${1000 + i}`)));
   assert.deepEqual(
-    (await plain.list().toArray()).map(([, { rank }]) => rank),
-    Array.from({ length: 250 }, (_, i) => 100 * i),
+    entries.map(({ value, version }) => [value?.rank, version]),
+    entries.map((_, i) => [100 * i, 2]),
   );
 });
 
-test('a changed function is rejected: on any record if the version is raised, and otherwise on a sample', async (t) => {
+test('a rewrite that would change a record twice is rejected before it has changed any', async (t) => {
+  const { users, plain, admin } = await setUpUsers(t);
+  await fill(users, 150);
+  const revision = async (): Promise<unknown> => (await admin.get('users/')).header?.revision;
+  const before = await revision();
+  const next = indexed(plain, {
+    version: 2,
+    indexes: INDEXES,
+    rewrite: (old) => (old.rank < 120 ? old : { ...old, rank: 100 * old.rank }),
+  });
+  const rejection = { name: 'TypeError', message: /^rewrite: it changes "users\/1120" again/ };
+  await assert.rejects(next.migrate({ dryRun: true }), rejection);
+  await assert.rejects(next.migrate(), rejection);
+  assert.equal(await revision(), before);
+});
+
+test('an edited function is rejected if it differs on any record, with or without a new version', async (t) => {
   const { users, plain } = await setUpUsers(t);
   await fill(users, 150);
   const changed = (version: number, key: (value: User) => string): Promise<void> =>
     indexed(plain, { version, indexes: { ...INDEXES, email: { key, unique: true } } }).migrate();
+  // This record is outside every sample, and is newer than its entry.
   await users.update('1050', (old) => ({ ...(old as User), rank: -1 }));
-  const rejection = { kind: 'incomplete', index: 'email', message: /new name/ };
-  await assert.rejects(
-    changed(2, ({ email }) => email.replace(/^50@/, 'x')),
-    rejection,
-  );
-  await assert.rejects(
-    changed(1, ({ email }) => `${email}x`),
-    rejection,
-  );
+  for (const version of [1, 2])
+    await assert.rejects(
+      changed(version, ({ email }) => email.replace(/^50@/, 'x')),
+      { kind: 'incomplete', index: 'email', message: /new name/ },
+    );
   await changed(2, (value) => value['email']);
+});
+
+test('two builds whose functions differ only in their text compare all records once, and not at every start', async (t) => {
+  const { users, plain } = await setUpUsers(t);
+  await fill(users, 150);
+  const bundled = indexed(plain, { version: 1, indexes: { ...INDEXES, email: { key: (a) => a.email, unique: true } } });
+  const scans: boolean[] = [];
+  for (const build of [users, bundled, users, bundled]) {
+    const steps: string[] = [];
+    await build.migrate({ onProgress: ({ step }) => steps.push(step) });
+    scans.push(steps.includes('check'));
+  }
+  assert.deepEqual(scans, [false, true, false, false]);
+});
+
+test('onProgress reports each step from its start', async (t) => {
+  const { users, plain } = await setUpUsers(t);
+  await fill(users, 150);
+  const starts: string[] = [];
+  const next = indexed(plain, {
+    version: 2,
+    indexes: { email: INDEXES.email, rank: RANKED.rank },
+    rewrite: (old) => ({ ...old, team: 't' }),
+  });
+  await next.migrate({ onProgress: ({ step, done }) => void (done === 0 && starts.push(step)) });
+  assert.deepEqual(starts, ['check', 'dry-run', 'backfill']);
 });
 
 test('an index on a computed default is rejected until a rewrite stores the default', async (t) => {
@@ -289,65 +341,28 @@ test('an index on a computed default is rejected until a rewrite stores the defa
   assert.equal((await stored.by.at.list().toArray()).length, 1);
 });
 
-test('a start repairs the indexes after an import, but not again for a duplicate that it cannot repair', async (t) => {
-  const { users, plain, warnings } = await setUpUsers(t);
-  await fill(plain, 150);
-  await plain.set('2', user('149@'));
+test('a start repairs indexes that were bypassed, and rejects until a duplicate is gone', async (t) => {
+  const { kv, users, force } = await setUpUsers(t);
+  await fill(users, 150);
+  await force('1075', user('changed'));
+  await force('2', user('149@'));
+  await assert.rejects(users.migrate(), { kind: 'duplicate', message: /"users\/2"/ });
+  await force('2', undefined);
+  // Only the duplicate was in the sample.
+  await force('1076', user('hidden'));
+  await bypass(kv, (tx) => tx.set('users.index/stale', 'a key with personal data'));
   await users.migrate();
-  assert.equal((await users.by.email.find('75@'))?.[0], '1075');
-  await users.migrate();
-  assert.equal(warnings.length, 1);
-  assert.match(warnings[0] as string, /lacked entries, .* could not add all: .*"users\/2"/);
-});
-
-test('a start that cannot repair the indexes reads the whole space once, and later ones only warn', async (t) => {
-  let requests = 0;
-  const { users, plain, warnings } = await setUpUsers(t, (_path, send) => {
-    requests++;
-    return send();
-  });
-  const requestsOfStart = async (): Promise<number> => {
-    requests = 0;
-    await users.migrate();
-    return requests;
-  };
-  await fill(users, 500);
-  const healthy = await requestsOfStart();
-  await plain.set('2', user('appended'));
-  await plain.set('1250', user('changed'));
-  const [first, second] = [await requestsOfStart(), await requestsOfStart()];
-  assert.ok(second <= healthy + 6 && first > second + 3, `${healthy}, ${first} and ${second} requests`);
-  assert.deepEqual(
-    warnings.map((warning) => /"users\/2".*verify/.test(warning)),
-    [true, true],
-  );
-  // Once the entry is no longer stale, a start repairs again.
-  await plain.set('1250', user('250@', { rank: 250 }));
-  await plain.set('3', user('imported'));
-  await users.migrate();
-  assert.equal((await users.by.email.find('imported'))?.[0], '3');
+  assert.deepEqual([await users.verify(), await kv.get('users.index/stale')], [{ ...CLEAN, records: 150 }, undefined]);
 });
 
 test('a record that was edited past its index does not stop the start on a copy of the store', async (t) => {
-  const [source, copy] = [await setUpUsers(t), await setUpUsers(t)];
-  await fill(source.users, 4);
-  await source.plain.set('1002', user('edited'));
-  await copy.kv.clear({ prefix: 'users' });
-  await copy.kv.space(utf8('users'), bytes, bytes).setMany(await source.kv.space(utf8('users'), bytes, bytes).list().toArray());
-  await copy.users.migrate();
-  assert.match(copy.warnings.join(), /has a key that its function does not give "users\/1002"/);
-});
-
-test('a repair deletes the hint that names a stale entry', async (t) => {
-  const { users, plain, kv } = await setUpUsers(t);
-  await fill(users, 200);
-  await plain.set('2', user('appended'));
-  await plain.delete('1150');
-  await users.migrate();
-  assert.match((await kv.get('users.index/stale')) ?? '', /150@/);
-  await plain.set('1150', user('150@', { rank: 150 }));
-  await users.verify({ repair: true });
-  assert.equal(await kv.get('users.index/stale'), undefined);
+  const [source, { kv }] = [await setUpUsers(t), await setUp(t)];
+  await fill(source.users, 50);
+  await source.force('1002', user('edited'));
+  await kv.space(utf8('users'), bytes, bytes).setMany(await source.kv.space(utf8('users'), bytes, bytes).list().toArray());
+  const copy = indexed(kv.space('users/', json<User>()), { version: 1, indexes: INDEXES });
+  await copy.migrate();
+  assert.deepEqual(await copy.verify(), { ...CLEAN, records: 50 });
 });
 
 test('a start reads few records if they are large', async (t) => {
@@ -371,8 +386,8 @@ test('a migration that meets a quota is undone, unless that would repeat its rew
   await fill(users, 200);
   await setQuota(520);
   await assert.rejects(indexed(plain, { version: 2, indexes: RANKED }).migrate(), { reason: 'quota-exceeded' });
-  assert.equal(await count('users'), 401);
-  const rewrite = (value: User): User => ({ ...value, rank: value.rank + 1000 });
+  assert.equal(await count('users'), 402);
+  const rewrite = (value: User): User => ({ ...value, rank: (value.rank % 1000) + 1000 });
   const next = indexed(plain, { version: 2, indexes: RANKED, rewrite });
   await assert.rejects(next.migrate(), { reason: 'quota-exceeded' });
   await setQuota(1000);
@@ -391,13 +406,11 @@ test('concurrent writes and a reused key raise no alarm', async (t) => {
   assert.deepEqual([starts.state, warnings], ['resolved', []]);
 });
 
-test('a function that only takes keys away is rejected under a new version, and reported under the same', async (t) => {
-  const { users, plain, warnings } = await setUpUsers(t);
+test('a function that only takes keys away is rejected', async (t) => {
+  const { users, plain } = await setUpUsers(t);
   await users.set('1', user('a', { tags: ['x', 'y'] }));
   const indexes = { ...INDEXES, tag: { keys: ({ tags }: User) => tags.slice(1) } };
-  await assert.rejects(indexed(plain, { version: 2, indexes }).migrate(), { kind: 'incomplete', index: 'tag' });
-  await indexed(plain, { version: 1, indexes }).migrate();
-  assert.match(warnings.join(), /^the index tag has a key that its function does not give "users\/1"/);
+  for (const version of [1, 2]) await assert.rejects(indexed(plain, { version, indexes }).migrate(), { kind: 'incomplete', index: 'tag' });
 });
 
 test('a write of the new version drops a replaced index early, and the previous version builds it again', async (t) => {
@@ -405,29 +418,30 @@ test('a write of the new version drops a replaced index early, and the previous 
   await fill(users, 150);
   const next = indexed(plain, { version: 2, indexes: { rank: RANKED.rank } });
   const stop = new AbortController();
-  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: () => stop.abort() }), { code: 'cancelled' });
+  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: afterBatch(() => stop.abort()) }), { code: 'cancelled' });
   assert.equal((await users.by.email.find('0@'))?.[0], '1000');
   await next.set('1000', user('moved'));
-  await users.set('1', user('a'));
+  await users.delete('1001');
+  await assert.rejects(users.set('1', user('moved')), { kind: 'incomplete', index: 'email', message: /call migrate/ });
   await assert.rejects(users.by.email.find('moved'), { kind: 'incomplete' });
   await users.migrate();
-  assert.deepEqual([(await users.by.email.find('moved'))?.[0], await users.verify()], ['1000', { ...CLEAN, records: 151 }]);
+  assert.deepEqual([(await users.by.email.find('moved'))?.[0], await users.verify()], ['1000', { ...CLEAN, records: 149 }]);
 });
 
-test('a migration that 0.4.0 has finished cannot be undone, although it has copied the previous definition', async (t) => {
+test('a migration that 0.4.0 has finished is not undone by a write, although it has copied the previous definition', async (t) => {
   const { kv, users, plain } = await setUpUsers(t);
   const definition = kv.space('users.index/', json<object>());
   const previous = await definition.get('state');
   await indexed(plain, { version: 2, indexes: RANKED }).migrate();
   await definition.update('state', (state) => ({ ...state, previous, retiring: [] }));
-  await assert.rejects(users.set('1', user('a')), { kind: 'outdated', message: /roll back .* as version 3/ });
+  await assert.rejects(users.set('1', user('a')), { kind: 'outdated', message: /distrokv index rollback "users\/"/ });
 });
 
 test('a migration that keeps being undone gives up', async (t) => {
   const { kv, users, plain } = await setUpUsers(t);
   await fill(users, 150);
   const previous = (await kv.get('users.index/state')) as string;
-  const onProgress = (): void => void kv.set('users.index/state', previous);
+  const onProgress = afterBatch(() => void bypass(kv, (tx) => tx.set('users.index/state', previous)));
   await assert.rejects(indexed(plain, { version: 2, indexes: RANKED }).migrate({ onProgress }), {
     code: 'conflict',
     message: /keep undoing/,
@@ -437,13 +451,12 @@ test('a migration that keeps being undone gives up', async (t) => {
 test('a start with a changed function leaves the entries of the running release alone', async (t) => {
   // The first function changes the entries at both ends of the index, and the second only one in the middle.
   for (const key of [({ email }: User) => `${email}x`, ({ email }: User) => email.replace(/^4@/, 'x')]) {
-    const { users, plain, warnings } = await setUpUsers(t);
+    const { users, plain } = await setUpUsers(t);
     await fill(users, 150);
     // Records that are newer than their entries could also have been written past the index.
     for (const [id] of await users.list().toArray()) await users.update(id, (old) => old as User);
-    await indexed(plain, { version: 1, indexes: { ...INDEXES, email: { key, unique: true } } }).migrate();
-    assert.match(warnings.join(), /if the function has changed/);
-    await users.migrate();
+    const edited = indexed(plain, { version: 1, indexes: { ...INDEXES, email: { key, unique: true } } });
+    await assert.rejects(edited.migrate(), /if the function has changed/);
     assert.deepEqual(await users.verify(), { ...CLEAN, records: 150 });
   }
 });

@@ -1,9 +1,10 @@
 // The writes and reads of an indexed space. index-migration.test.ts changes definitions, and the simulator adds concurrency and crashes.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { crc32 } from 'node:zlib';
 import { fromUtf8, seededRandom } from '@distrokv/base';
 import { IndexError, KvError, type Space, bytes, indexed, json, text, tuple } from '@distrokv/kv';
-import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
+import { CLEAN, INDEXES, type User, bypass, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
 import { setUp } from '../test-support/store-fixture.ts';
 import { memoryStore } from '../testing/memory-store.ts';
 
@@ -15,11 +16,18 @@ test('the stored keys are those of FORMAT.md', async (t) => {
   const { kvs } = await admin.get('users.index/', { prefix: true });
   const stored = kvs.map(({ key, value }) => [Buffer.from(key).toString('latin1').slice('users.index/'.length), fromUtf8(value)]);
   const indexes = ['email', 'team', 'tag'].map((name) => ({ name, unique: name === 'email', since: 1, complete: true }));
+  const replaced = { version: 0, minVersion: 1, rewriting: false, indexes: [] };
   assert.deepEqual(stored, [
     ['by/email/\x02a\0', 'ada'],
     ['by/tag/\x02x\0\0ada', 'ada'],
     ['by/team/\x02t\0\x21\xbf\xf0\0\0\0\0\0\0\0ada', 'ada'],
-    ['state', JSON.stringify({ format: 1, version: 1, minVersion: 1, rewriting: false, indexes, dropping: [] })],
+    [
+      'checked',
+      Object.entries(INDEXES)
+        .map(([name, index]) => `${name} ${crc32(String('key' in index ? index.key : index.keys))}`)
+        .join('\n'),
+    ],
+    ['state', JSON.stringify({ format: 1, version: 1, minVersion: 1, rewriting: false, indexes, dropping: [], replaced })],
   ]);
 });
 
@@ -187,13 +195,13 @@ test('clear deletes the entries, and what cannot keep an index is rejected with 
 });
 
 test('reads skip the entries that other writers have made stale, and verify repairs the index', async (t) => {
-  const { kv, users, plain, advance } = await setUpUsers(t);
+  const { kv, users, force, advance } = await setUpUsers(t);
   for (const id of ['1', '2', '3', '4']) await users.set(id, user(id), { ttl: id === '4' ? '5s' : undefined });
-  await plain.delete('1');
-  await plain.set('2', user('moved'));
-  await plain.touch('4', '1h');
-  await plain.set('5', user('3'));
-  await kv.set('users/6', 'not JSON');
+  await force('1', undefined);
+  await force('2', user('moved'));
+  await bypass(kv, (tx) => tx.set('users/4', JSON.stringify(user('4')), { ttl: '1h' }));
+  await force('5', user('3'));
+  await force('6', 'not JSON');
   assert.deepEqual([await users.by.email.find('2'), (await users.by.email.list({ limit: 1 }).page()).items[0]?.[0]], [undefined, '3']);
   const summary = async (repair: boolean): Promise<unknown> => {
     const { missing, stale, errors } = await users.verify({ repair });
@@ -205,7 +213,7 @@ test('reads skip the entries that other writers have made stale, and verify repa
   await users.set('6', user('1'));
   await advance(10_000);
   assert.deepEqual([await users.verify(), await ids(users.by.email.list())], [{ ...CLEAN, records: 4 }, '6342']);
-  await kv.set('users/3', 'not JSON');
+  await force('3', 'not JSON');
   await assert.rejects(users.by.email.find('3'), { code: 'unreadable' });
   assert.equal(await ids(users.by.email.list({ onUnreadable: () => undefined })), '642');
 });
@@ -228,7 +236,8 @@ test('the fast paths of an embedded store agree with a model', async () => {
   for (let i = 0; i < 200; i++) {
     const [id, email] = [`${random.below(6)}`, `${random.below(9)}`];
     assert.equal((await users.by.email.find(email))?.[0], holder(email));
-    if (random.chance(0.2)) await (random.chance(0.5) ? users : plain).delete(id).then(() => model.delete(id));
+    if (random.chance(0.2))
+      await (random.chance(0.5) ? users.delete(id) : bypass(kv, (tx) => tx.delete(`users/${id}`))).then(() => model.delete(id));
     else if ((holder(email) ?? id) !== id) await assert.rejects(users.set(id, user(email)), DUPLICATE);
     else await Promise.all([list(), users.set(id, user(email)).then(() => model.set(id, email)), list()]);
   }

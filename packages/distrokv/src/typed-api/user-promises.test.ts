@@ -48,9 +48,9 @@ test('a callback that rejects causes a warning', async (t) => {
   await space.list({ onUnreadable: rejects }).toArray();
   await indexed(space, { version: 1, indexes: { name: { key: (name) => name } } }).migrate({ onUnreadable: rejects, onProgress: rejects });
   (sessionStore({ Store: Object }, kv) as { length(done: () => void): void }).length(rejects);
-  await until(() => warnings.length === 4);
+  await until(() => warnings.length === 5);
   const failed = warnings.map((warning) => warning.replace(' failed: the real cause', ''));
-  assert.deepEqual(failed, ['onUnreadable', 'onUnreadable', 'onProgress', 'a callback of the session store']);
+  assert.deepEqual(failed, ['onUnreadable', 'onProgress', 'onUnreadable', 'onProgress', 'a callback of the session store']);
 });
 
 test('a worker survives a backoff function and an encoder of results that reject', async (t) => {

@@ -7,7 +7,7 @@
 // migrators crash or run at the same time.
 import { equalBytes, messageOf, quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
-import { ConflictRetries } from '../conflict-retries.ts';
+import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
 import { KvError, throwAfterEffect } from '../errors.ts';
 import { commit } from '../spaces/commit.ts';
 import { MAX_TXN_OPS, type Stored, readLatest } from '../spaces/reads.ts';
@@ -103,7 +103,7 @@ export class Backfill<V, K> {
           const change = old === undefined || isPartial ? { key, old, write: undefined } : this.#changeOf(old);
           const conflict = await this.#attempt([change], { isPartial }, call);
           if (conflict === undefined) return;
-          if (!(await retries.next(call.signal))) throw conflict;
+          if (!(await retries.next(call.signal))) throw gaveUp(conflict);
         }
       });
     } catch (thrown) {

@@ -1,6 +1,8 @@
 // Plans the writes that a transaction has buffered for indexed spaces.
+import { quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
-import { mapKeyOf } from '../key-range.ts';
+import { KvError } from '../errors.ts';
+import { isWithin, mapKeyOf, prefixRange } from '../key-range.ts';
 import type { Deletion, Put } from '../spaces/commit.ts';
 import { readLatest } from '../spaces/reads.ts';
 import { type Plan, planChanges } from './plan.ts';
@@ -10,6 +12,13 @@ export interface BufferedRecord {
   readonly table: Table<unknown, unknown>;
   readonly key: Uint8Array;
   readonly write: Put | Deletion;
+}
+
+/** The server would let a plain write pass, because the transaction compares the definition of the space for another reason. */
+export function checkOutside(table: Table<unknown, unknown>, key: Uint8Array): void {
+  if (table.indexes.length === 0 || !isWithin(prefixRange(table.prefix), key)) return;
+  const message = `${quote(key)} is in the indexed space ${quote(table.prefix)}; write it through the result of indexed()`;
+  throw new KvError('refused', message, { reason: 'indexed', key });
 }
 
 /** The transaction's function never sees what this reads, so that need not come from its snapshot. */

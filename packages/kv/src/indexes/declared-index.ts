@@ -1,5 +1,5 @@
 // One index as this process declares it. It translates values and bounds into the keys of entries (../../FORMAT.md).
-import { concatBytes, messageOf, prefixEnd, utf8 } from '@distrokv/base';
+import { concatBytes, crc32Pure, messageOf, prefixEnd, utf8 } from '@distrokv/base';
 import { type TuplePart, afterTuples, writeTuple } from '../codecs/tuple.ts';
 import { isDate } from '../date.ts';
 import { type Range, narrow, prefixRange } from '../key-range.ts';
@@ -40,6 +40,11 @@ export class DeclaredIndex<V> {
     this.isUnique = unique;
     this.prefix = entriesPrefix(allEntries, name);
     this.#definition = definition;
+  }
+
+  /** A hash of the source text of its function. */
+  get sourceHash(): number {
+    return crc32Pure(utf8(String(this.#definition.key ?? this.#definition.keys)));
   }
 
   /** Returns the entries of a record, whose key without the prefix is `id`. Throws a TypeError if they cannot be computed. */

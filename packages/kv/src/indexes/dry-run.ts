@@ -1,26 +1,43 @@
-// Finds the records on which a backfill would fail, without writing. It keeps the keys of unique indexes in memory.
+// Finds out whether a backfill would fail, without writing. It keeps the keys of unique indexes in memory.
+import { equalBytes, quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { KvError } from '../errors.ts';
 import { mapKeyOf } from '../key-range.ts';
 import { scanRange } from '../spaces/listing.ts';
 import { type Stored, readKeys } from '../spaces/reads.ts';
 import { unindexable } from './backfill.ts';
+import { readEnds } from './ends.ts';
+import { entriesOrNone, rewrittenOrSame } from './mismatches.ts';
 import { type Entry, duplicateOf, entriesOf } from './plan.ts';
+import type { Progress } from './progress.ts';
 import type { Table, View } from './table.ts';
 
 const CHUNK = { mostKeys: 1000, isLatest: true } as const;
+/** Long enough for `Date.now()` to change. */
+const TICK_MS = 2;
 
-export async function* faultsOf<V, K>(table: Table<V, K>, view: View<V>, rewrites: boolean, call: Call): AsyncGenerator<KvError> {
+/** Yields an error for each record at fault. Throws a TypeError if the rewrite is. */
+export async function* faultsOf<V, K>(
+  table: Table<V, K>,
+  view: View<V>,
+  rewrites: boolean,
+  call: Call,
+  progress: Progress,
+): AsyncGenerator<KvError> {
   const { session, indexes } = table;
   const changing = indexes.filter((index) => rewrites || !view.complete.includes(index));
   if (changing.length === 0 && !rewrites) return;
   const entriesOrError = (old: Stored): Map<string, Entry<V>> | KvError => {
+    let value = old.value;
+    let entries: Map<string, Entry<V>>;
     try {
-      const value = table.decodeValue(rewrites ? { ...old, value: table.rewritten(old) } : old);
-      return entriesOf(table, indexes, { key: old.key, old, write: undefined }, value);
+      if (rewrites) value = table.rewritten(old);
+      entries = entriesOf(table, indexes, { key: old.key, old, write: undefined }, table.decodeValue({ ...old, value }));
     } catch (error) {
       return error instanceof KvError ? error : unindexable(old.key, error);
     }
+    if (!equalBytes(value, old.value)) table.checkIdempotent(old.key, value);
+    return entries;
   };
   const has = (record: Stored | undefined, name: string): boolean => {
     const entries = record && entriesOrError(record);
@@ -28,6 +45,7 @@ export async function* faultsOf<V, K>(table: Table<V, K>, view: View<V>, rewrite
   };
   /** The ID of the first record with each entry, both as `mapKeyOf` returns them. */
   const owners = new Map<string, string>();
+  const advance = await progress.begin('dry-run', [table.range({})]);
   for await (const { pairs } of scanRange(session, table.range({}), call, CHUNK)) {
     session.throwIfNotAccepting();
     for (const record of pairs) {
@@ -46,5 +64,25 @@ export async function* faultsOf<V, K>(table: Table<V, K>, view: View<V>, rewrite
         else if (has(second, name)) yield duplicateOf(entry, ownerKey);
       }
     }
+    advance(pairs.length);
+  }
+}
+
+/** Throws a TypeError if an index that is to be built gives a sampled record other keys a moment later. */
+export async function checkDeterministic<V, K>(table: Table<V, K>, view: View<V>, rewrites: boolean, call: Call): Promise<void> {
+  const { session, indexes } = table;
+  const building = indexes.filter((index) => !view.complete.includes(index));
+  const [ends = []] = building.length === 0 ? [] : await readEnds(session, [table.range({})], call);
+  if (ends.length === 0) return;
+  const records = ends.map((record) => (rewrites ? rewrittenOrSame(table, record) : record));
+  const first = records.map((record) => entriesOrNone(table, building, record));
+  await session.keepProcessAlive(() => session.sleep(TICK_MS, call.signal));
+  for (const [i, record] of records.entries()) {
+    const [, entry] = [...entriesOrNone(table, building, record)].find(([name]) => first[i]?.has(name) === false) ?? [];
+    if (entry === undefined) continue;
+    throw new TypeError(
+      `migrate: the index ${entry.index.name} gives ${quote(record.key)} another key each time; make its function depend only on ` +
+        'what is stored, or store a default that the schema computes with `rewrite: (value) => value`',
+    );
   }
 }

@@ -1,6 +1,6 @@
 // Reads both ends of a range, as a sample. To read a range in reverse, etcd loads and sorts all of it. To count one, it loads nothing.
 //
-// A migration checks a sample from each end of an index (mismatches.ts).
+// `migrate` checks a sample from each end of the space and of its indexes (mismatches.ts).
 // DistroKV reads the end directly. On etcd, a long range is first narrowed to a short end by counting, and only that is reversed.
 //
 // For example, take a sample of 100 from the keys "0000" to "9999", so that etcd may sort at most 3,300 keys. `findTail` looks for a
@@ -20,11 +20,13 @@ import type { Session } from '../session.ts';
 import { nextPageSize, scanRange } from '../spaces/listing.ts';
 import type { Stored } from '../spaces/reads.ts';
 
+/** A sample has this many keys from each end of a range, or as many as make a page if the records are large. */
+const SAMPLE_KEYS = 32;
 /** The longest range that etcd is asked to sort, in samples. */
 const SORTED_SAMPLES = 32;
 const LATEST = { isLatest: true } as const;
 
-export interface Head {
+interface Head {
   readonly range: Range | undefined;
   readonly limit: number;
   readonly pairs: readonly Stored[];
@@ -32,7 +34,17 @@ export interface Head {
   readonly count: number;
 }
 
-export async function readHead(session: Session, range: Range | undefined, limit: number, call: Call): Promise<Head> {
+/** Returns the ends of each range. The first range has the records, and the others the entries of an index each. */
+export async function readEnds(session: Session, ranges: readonly (Range | undefined)[], call: Call): Promise<Stored[][]> {
+  const { pairs: first } = await readHead(session, ranges[0], 1, call);
+  if (first.length === 0) return [];
+  const heads = await Promise.all(ranges.map((range) => readHead(session, range, Math.min(SAMPLE_KEYS, nextPageSize(first)), call)));
+  // If each record has one entry in each index, equal counts show that none was left out, which saves the search.
+  const searches = heads.length === 1 || heads.some(({ count }) => count !== heads[0]?.count);
+  return Promise.all(heads.map((head) => withTail(session, head, searches, call)));
+}
+
+async function readHead(session: Session, range: Range | undefined, limit: number, call: Call): Promise<Head> {
   const head = { range, limit, pairs: [] as Stored[], count: 0 };
   for await (const { pairs, counted = 0 } of scanRange(session, range, { limit, ...call }, LATEST)) {
     head.pairs.push(...pairs);
@@ -42,7 +54,7 @@ export async function readHead(session: Session, range: Range | undefined, limit
 }
 
 /** Returns the head and as many pairs from the end. On etcd, the end of a long range is left out unless `searches` is set. */
-export async function withTail(session: Session, { range, limit, pairs, count }: Head, searches: boolean, call: Call): Promise<Stored[]> {
+async function withTail(session: Session, { range, limit, pairs, count }: Head, searches: boolean, call: Call): Promise<Stored[]> {
   const ends = [...pairs];
   if (range === undefined || pairs.length < limit) return ends;
   const most = limit + SORTED_SAMPLES * Math.min(limit, nextPageSize(pairs));

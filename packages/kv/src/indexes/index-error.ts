@@ -16,8 +16,8 @@ import { KvError } from '../errors.ts';
 export class IndexError extends KvError {
   /**
    * - `duplicate`: another record, which `key` names, has the same key in a unique index. The code is `conflict`.
-   * - `incomplete`: {@link IndexedSpace.migrate} has not stored a definition, has not built the index, or has found that the
-   *   index lacks the record that `key` names. The code is `refused`.
+   * - `incomplete`: {@link IndexedSpace.migrate} has not stored a definition, has yet to build the index or to build it
+   *   again, or has found that the index does not match the record that `key` names. The code is `refused`.
    * - `outdated`: the stored definition has something that this process lacks. The code is `refused`.
    */
   readonly kind: 'duplicate' | 'incomplete' | 'outdated';

@@ -2,7 +2,8 @@
 //
 // Indexes live in the client, as in FoundationDB's Record Layer. An entry is an ordinary key that names a record, and is written
 // in the record's transaction (plan.ts). A stored definition says which indexes exist and which are complete (state.ts). Every
-// write compares its revision, so a process learns of a new index before it could damage it. ../../FORMAT.md has the keys.
+// write compares its revision, so a process learns of a new index before it could damage it. The server refuses
+// a write that does not (proto/src/recipes/index-guard.ts). ../../FORMAT.md has the keys.
 import type { TuplePart } from '../codecs/tuple.ts';
 import type { Space } from '../space.ts';
 import { createSpace } from '../spaces/create-space.ts';
@@ -37,7 +38,7 @@ type CheckedIndexes<V, I> = [I] extends [object]
 
 /**
  * Returns a handle to `space` whose writes keep the declared indexes. This makes no request. Call
- * {@link IndexedSpace.migrate} before the first use, and write only through the result.
+ * {@link IndexedSpace.migrate} before the first use. From then on, the space accepts only writes through such a handle.
  *
  * @example
  * ```ts

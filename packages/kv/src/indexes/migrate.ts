@@ -1,7 +1,7 @@
 // `IndexedSpace.migrate`. Each step is a function of the stored definition and commits only if that is unchanged, so any number
 // of processes can run them, and any can crash:
 //
-// 1. Check the existing indexes, and store the new definition together with the previous one. From then on, writers keep the
+// 1. Check the existing indexes (check.ts), and store the new definition together with the previous one. From then on, writers keep the
 //    new indexes.
 // 2. Backfill the records in key order, and save the position after each chunk. Then mark the indexes as complete, and forget the
 //    previous definition.
@@ -17,18 +17,19 @@
 import { quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { KvError, isPassing } from '../errors.ts';
-import { type Range, prefixRange, successor } from '../key-range.ts';
+import { prefixRange } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import { warnIfRejected } from '../promises.ts';
 import { type Condition, type Write, commit } from '../spaces/commit.ts';
 import { scanRange } from '../spaces/listing.ts';
 import { Backfill, Superseded, concernsRecord, ignoreSuperseded, inSteps } from './backfill.ts';
-import { entriesPrefix } from './declared-index.ts';
-import { faultsOf } from './dry-run.ts';
-import { Mismatches } from './mismatches.ts';
+import { check, faultsOfIndexes } from './check.ts';
+import { CheckedFunctions } from './checked-functions.ts';
+import { dropEntries } from './drop.ts';
+import { checkDeterministic, faultsOf } from './dry-run.ts';
 import { Position } from './position.ts';
-import { checkAtStart } from './start-check.ts';
-import { type State, canWrite, finished, isUnfinished, started, undone, withoutRetiring } from './state.ts';
+import { Progress } from './progress.ts';
+import { type State, canWrite, finished, isInvalid, isUnfinished, started, undone, withoutRetiring } from './state.ts';
 import type { Table, View } from './table.ts';
 import type { DryRunResult, MigrateOptions } from './types.ts';
 
@@ -51,6 +52,7 @@ class Migration<V, K> {
   readonly #options: MigrateOptions;
   readonly #call: Call;
   readonly #onCommit: () => void;
+  readonly #progress: Progress;
   /** Set while this call counts as a live migrator. */
   #leave: (() => Promise<void>) | undefined;
   #starts = 0;
@@ -60,6 +62,7 @@ class Migration<V, K> {
     this.#options = options;
     this.#call = { signal: options.signal };
     this.#onCommit = onCommit;
+    this.#progress = new Progress(table.session, options);
   }
 
   async run(isDry: boolean): Promise<DryRunResult | undefined> {
@@ -85,29 +88,33 @@ class Migration<V, K> {
       await this.#start(view);
       return 'more';
     }
+    if (state.version === table.version) this.#checkDeclared(view, state);
     // If this undoes an abandoned migration, that may leave work for this version.
-    if (state.version > table.version)
-      return view.isWritable ? checkAtStart(table, view, this.#call).then(() => 'done') : table.loadWritable(this.#call).then(() => 'more');
-    this.#checkDeclared(view, state);
+    else if (!view.isWritable) return table.loadWritable(this.#call).then(() => 'more');
+    // An earlier version that has every stored index can build them again, but leaves a migration to its own version.
+    else if (state.previous !== undefined || !state.indexes.some(isInvalid)) return this.#check(view).then(() => 'done');
     if (state.previous !== undefined) await this.#join();
     if (state.dropping.length > 0) await this.#drop(view, state);
     else if (isUnfinished(state)) await this.#backfill(view, state).catch((error: unknown) => this.#giveUp(view, state, error));
-    else return checkAtStart(table, view, this.#call).then(() => 'done');
+    else return this.#check(view).then(() => 'done');
     return 'more';
   }
 
+  #check(view: View<V>, isNewVersion = false): Promise<void> {
+    return check(this.#table, view, { call: this.#call, progress: this.#progress, onCommit: this.#onCommit, isNewVersion });
+  }
+
   async #dryRun(view: View<V>): Promise<DryRunResult> {
-    const [table, { state }] = [this.#table, view];
+    const [table, { state }, call] = [this.#table, view, this.#call];
     const isNew = state === undefined || state.version < table.version;
     const next = isNew ? started(state, table) : state;
     if (next.version > table.version) table.checkWritable(view);
     else if (!isNew) this.#checkDeclared(view, next);
-    const mismatches = new Mismatches(table, view, this.#call);
     const errors: KvError[] = [];
-    for await (const error of mismatches.all(next.rewriting)) errors.push(error);
+    for await (const error of faultsOfIndexes(table, view, next.rewriting, call, this.#progress)) errors.push(error);
     if (next.version > table.version) return { errors };
-    await mismatches.checkDeterministic(next.rewriting);
-    for await (const error of faultsOf(table, view, next.rewriting, this.#call)) if (!this.#skips(error)) errors.push(error);
+    await checkDeterministic(table, view, next.rewriting, call);
+    for await (const error of faultsOf(table, view, next.rewriting, call, this.#progress)) if (!this.#skips(error)) errors.push(error);
     return { errors };
   }
 
@@ -123,12 +130,12 @@ class Migration<V, K> {
   async #start(view: View<V>): Promise<void> {
     const table = this.#table;
     const state = started(view.state, table);
-    const mismatches = new Mismatches(table, view, this.#call);
-    for await (const error of mismatches.all(state.rewriting)) throw error;
-    await mismatches.checkDeterministic(state.rewriting);
+    if (!state.rewriting) await this.#check(view, true);
+    else for await (const error of faultsOfIndexes(table, view, true, this.#call, this.#progress)) throw error;
+    await checkDeterministic(table, view, state.rewriting, this.#call);
     // A rewritten record cannot be restored. And a migration that keeps being undone may have failed in other processes.
     const isStarved = ++this.#starts > MAX_STARTS;
-    for await (const error of state.rewriting || isStarved ? faultsOf(table, view, state.rewriting, this.#call) : []) {
+    for await (const error of state.rewriting || isStarved ? faultsOf(table, view, state.rewriting, this.#call, this.#progress) : []) {
       if (this.#skips(error)) continue;
       // Another migrator may have rewritten the record meanwhile.
       throw (await table.load(this.#call)).modRevision === view.modRevision ? error : new Superseded();
@@ -138,28 +145,22 @@ class Migration<V, K> {
       throw new KvError('conflict', `other processes keep undoing the migration of ${quote(table.prefix)} as abandoned; ${remedy}`);
     }
     if (state.previous !== undefined) await this.#join();
-    if (!(await this.#store(view, state))) this.#starts--;
+    // Entries without a definition are left from a space whose definition was deleted, or from an interrupted import.
+    const leftovers = view.state === undefined ? [{ deleteRange: prefixRange(table.allEntries) }] : [];
+    if (!(await this.#store(view, state, [await this.#noteFunctions(state), ...leftovers]))) this.#starts--;
   }
 
   async #drop(view: View<V>, state: State): Promise<void> {
-    const { session, allEntries } = this.#table;
-    const ranges = state.dropping.map((name) => prefixRange(entriesPrefix(allEntries, name)));
-    let [done, total] = [0, 0];
-    for (const range of ranges) total += await this.#count(range);
-    for (const range of ranges) {
-      for await (const { pairs } of scanRange(session, range, this.#call, { ...CHUNK, keysOnly: true })) {
-        const [first, last] = [pairs[0], pairs.at(-1)];
-        if (first === undefined || last === undefined) break;
-        await this.#commit([view.condition], { deleteRange: { key: first.key, rangeEnd: successor(last.key) } });
-        done += pairs.length;
-        warnIfRejected(session.env, 'onProgress', this.#options.onProgress?.({ step: 'drop', done, total: Math.max(done, total) }));
-      }
-    }
-    await this.#store(view, { ...state, dropping: [] });
+    await dropEntries(this.#table, state, this.#call, this.#progress, (write) => this.#commit([view.condition], write));
+    await this.#store(view, { ...state, dropping: [] }, [await this.#noteFunctions(state)]);
+  }
+
+  async #noteFunctions(state: State): Promise<Write> {
+    return (await CheckedFunctions.read(this.#table, this.#call)).beforeBuilding(state);
   }
 
   async #backfill(view: View<V>, state: State): Promise<void> {
-    const [table, { onUnreadable, onProgress }] = [this.#table, this.#options];
+    const [table, { onUnreadable }] = [this.#table, this.#options];
     const position = await Position.read(table, this.#call);
     const backfill = new Backfill(table, view, {
       fill: view.kept.filter((index) => !view.complete.includes(index)),
@@ -171,17 +172,17 @@ class Migration<V, K> {
         warnIfRejected(table.session.env, 'onUnreadable', onUnreadable?.(error));
       },
     });
-    const total = position.done + (await this.#count(position.remaining));
+    const advance = await this.#progress.begin('backfill', [position.remaining], position.done);
     for await (const { pairs, more } of scanRange(table.session, position.remaining, this.#call, CHUNK)) {
       await backfill.run(pairs);
-      const done = (position.done += pairs.length);
+      position.done += pairs.length;
       const last = pairs.at(-1);
       if (more && last !== undefined) {
         // Only a rewrite is harmed by a position that moves back.
         const { condition, write, onCommit } = position.moveAfter(last.key);
         onCommit(await this.#commit(state.rewriting ? [view.condition, condition] : [view.condition], write));
       }
-      warnIfRejected(table.session.env, 'onProgress', onProgress?.({ step: 'backfill', done, total: more ? Math.max(done, total) : done }));
+      advance(pairs.length, !more);
     }
     await this.#store(view, finished(state));
   }
@@ -219,18 +220,10 @@ class Migration<V, K> {
     if (leave !== undefined) await this.#table.session.awaitShared(leave(), this.#call).catch(() => undefined);
   }
 
-  /** Only `onProgress` needs it. */
-  async #count(range: Range | undefined): Promise<number> {
-    const { session } = this.#table;
-    if (range === undefined || this.#options.onProgress === undefined) return 0;
-    const request = { rangeEnd: range.rangeEnd, countOnly: true };
-    return (await session.readInBulk(this.#call, (signal) => session.client.get(range.key, { ...request, ...signal }))).count;
-  }
-
   /** Returns false if the definition has changed. `close` ends a migration here and in `#commit`, instead of waiting for it. */
-  async #store(view: View<V>, state: State): Promise<boolean> {
+  async #store(view: View<V>, state: State, more: readonly Write[] = []): Promise<boolean> {
     this.#table.session.throwIfNotAccepting();
-    const isStored = await this.#table.store(view, state, this.#call);
+    const isStored = await this.#table.store(view, state, this.#call, [], more);
     if (isStored) this.#onCommit();
     return isStored;
   }

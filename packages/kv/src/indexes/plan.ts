@@ -80,6 +80,7 @@ export async function planChanges<V, K>(
       fill?.isPartial === true
         ? oldEntries(table, view.kept, change)
         : value && entriesOf(table, view.kept, change, table.decodeValue(value));
+    if (fill === undefined && view.invalid.length > 0) checkClaimable(table, view, before, after);
     const movesAll = changesExpiry(change);
     for (const [name, entry] of after ?? [])
       if (movesAll || fill?.indexes.includes(entry.index) === true || before?.has(name) === false) added.push(entry);
@@ -96,11 +97,19 @@ export async function planChanges<V, K>(
   return { conditions, writes };
 }
 
+/** A unique index that is invalid cannot tell whether a key is free. */
+function checkClaimable<V, K>(table: Table<V, K>, view: View<V>, before: Entries<V> | undefined, after: Entries<V> | undefined): void {
+  for (const [name, { index }] of after ?? [])
+    if (index.isUnique && view.invalid.includes(index) && before?.has(name) === false) throw table.invalidError(index);
+}
+
 /** A writer could otherwise copy a value of the old shape to a key that the backfill has passed. */
 function inNewShape<V, K>(table: Table<V, K>, change: RecordChange): RecordChange {
   const { old, write } = change;
   if (write === undefined || !('value' in write) || (old !== undefined && equalBytes(write.value, old.value))) return change;
-  return { ...change, write: { ...write, value: table.rewritten({ ...write, modRevision: 0 }) } };
+  const value = table.rewritten({ ...write, modRevision: 0 });
+  table.checkIdempotent(write.key, value);
+  return { ...change, write: { ...write, value } };
 }
 
 /** Throws a TypeError if a function of an index fails, and KvError `too-large` if there are too many entries. */
@@ -166,7 +175,7 @@ function putOf<V>({ key, id: value, change }: Entry<V>, inherited: Expiry | unde
     : { key, value };
 }
 
-/** In a unique index that is being built, or after a write that bypassed it, the entry may belong to another record. */
+/** In a unique index that is being built, or is invalid, the entry may belong to another record. */
 function deletionOf<V>({ index, key, id }: Entry<V>): Write {
   const deletion = { deleteRange: singleKeyRange(key) };
   if (!index.isUnique) return deletion;

@@ -56,11 +56,9 @@ function peekUnique<V, K>(
   signal: AbortSignal | undefined,
 ): [K, V] | 'absent' | undefined {
   const { session, view } = table;
-  if (view === undefined || !view.complete.includes(index)) return undefined;
+  if (view?.complete.includes(index) !== true || !isUnchanged(table, Infinity, signal)) return undefined;
   const found = session.peek(entry, entry.length, signal);
-  // A record that has the key is a right result even if the index was dropped since. Finding none would not be.
-  if (found === 'absent') return isUnchanged(table, Infinity, signal) ? 'absent' : undefined;
-  return found && peekRecord(table, index, entry, copyOf(found), Infinity, signal);
+  return typeof found === 'object' ? peekRecord(table, index, entry, copyOf(found), Infinity, signal) : found;
 }
 
 function copyOf({ bytes, start, end }: Peeked): Uint8Array {
@@ -191,12 +189,14 @@ export class RecordReader<V, K> {
   }
 }
 
-function incomplete<V, K>({ prefix, view, version }: Table<V, K>, { name }: DeclaredIndex<V>): IndexError {
+function incomplete<V, K>(table: Table<V, K>, declared: DeclaredIndex<V>): IndexError {
+  const [{ prefix, view, version }, { name }] = [table, declared];
+  if (view?.invalid.includes(declared) === true) return table.invalidError(declared);
   const stored = view?.state;
   const isGone =
     stored !== undefined && stored.version > version && !stored.indexes.some((index) => index.name === name && index.since <= version);
   if (isGone)
-    return new IndexError('outdated', `the index ${name} of ${quote(prefix)} was dropped; deploy version ${stored.version}`, {
+    return new IndexError('outdated', `the index ${name} of ${quote(prefix)} was dropped; ${table.adviceIfOlder(stored)}`, {
       index: name,
     });
   return new IndexError('incomplete', `the index ${name} of ${quote(prefix)} is not built yet; read it after migrate has finished`, {

@@ -1,16 +1,18 @@
 // The namespace of an indexed space. It adds this process's definition, and the stored one as it was last seen.
-import { concatBytes, fromUtf8, quote, utf8 } from '@distrokv/base';
+import { concatBytes, equalBytes, fromUtf8, quote, utf8 } from '@distrokv/base';
+import { MAX_INDEXED_PREFIX, isGuardable } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { singleKeyRange } from '../key-range.ts';
+import { findDifference } from '../codecs/strict/plain-data.ts';
 import { checkOptions } from '../options.ts';
-import { type Condition, commit, unchanged } from '../spaces/commit.ts';
+import { type Condition, type Write, commit, unchanged } from '../spaces/commit.ts';
 import { Namespace } from '../spaces/namespace.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
 import { checkUpdateResult } from '../spaces/update.ts';
 import { DeclaredIndex } from './declared-index.ts';
 import { IndexError } from './index-error.ts';
 import { Migrators } from './migrators.ts';
-import { type State, canWrite, declares, decodeState, undone, withoutRetiring } from './state.ts';
+import { type State, canWrite, declares, decodeState, encodeState, isInvalid, rolledBack, undone, withoutRetiring } from './state.ts';
 import type { IndexDefinition, IndexedOptions } from './types.ts';
 import { warn } from '../warnings.ts';
 
@@ -27,6 +29,8 @@ export interface View<V> {
   /** The stored indexes that this process declares, and those of them that it may read. */
   readonly kept: readonly DeclaredIndex<V>[];
   readonly complete: readonly DeclaredIndex<V>[];
+  /** Those that have been complete, and must be built again. */
+  readonly invalid: readonly DeclaredIndex<V>[];
   /** Whether this process can keep everything that the definition promises. */
   readonly isWritable: boolean;
   /** Requires the definition to be unchanged. Every write has it, which is what fences an outdated process. */
@@ -39,7 +43,8 @@ export class Table<V, K> extends Namespace<V, K> {
   readonly rewrite: ((value: V) => V) | undefined;
   readonly stateKey: Uint8Array;
   readonly progressKey: Uint8Array;
-  /** Names the stale entry that last kept a start from repairing the indexes. */
+  readonly checkedKey: Uint8Array;
+  /** Earlier releases keep the key of a stale entry here. */
   readonly staleKey: Uint8Array;
   /** The prefix of the entries of all indexes. */
   readonly allEntries: Uint8Array;
@@ -56,6 +61,10 @@ export class Table<V, K> extends Namespace<V, K> {
     const { version, indexes, rewrite } = checkOptions('indexed', options, { version: true, indexes: true, rewrite: true });
     if (prefix.at(-1) !== SLASH)
       throw new TypeError("indexed: expected a space whose prefix ends in a slash, such as kv.space('users/', json())");
+    if (!isGuardable(prefix)) {
+      const { bytes, separators } = MAX_INDEXED_PREFIX;
+      throw new TypeError(`indexed: expected a space whose prefix has at most ${bytes} bytes, and ${separators} slashes and dots`);
+    }
     if (!Number.isSafeInteger(version) || version < 1)
       throw new TypeError(`indexed: expected a version of 1 or more, got ${String(version)}`);
     if (typeof indexes !== 'object' || indexes === null || Array.isArray(indexes))
@@ -67,6 +76,7 @@ export class Table<V, K> extends Namespace<V, K> {
     this.rewrite = rewrite;
     this.stateKey = own('state');
     this.progressKey = own('progress');
+    this.checkedKey = own('checked');
     this.staleKey = own('stale');
     this.allEntries = own('by/');
     this.migrators = new Migrators(session, own('running/'));
@@ -95,6 +105,19 @@ export class Table<V, K> extends Namespace<V, K> {
     return this.encodeValue(result);
   }
 
+  /** Throws a TypeError if the rewrite changes its own result. One that throws for it damages nothing. */
+  checkIdempotent(key: Uint8Array, rewritten: Uint8Array): void {
+    const once = { key, value: rewritten, modRevision: 0 };
+    try {
+      const value = this.rewritten(once);
+      // A codec that encrypts gives other bytes each time.
+      if (equalBytes(value, rewritten) || !findDifference(this.decodeValue(once), this.decodeValue({ ...once, value }))) return;
+    } catch {
+      return;
+    }
+    throw new TypeError(`rewrite: it changes ${quote(key)} again if it runs twice; let it return a record of the new form as it is`);
+  }
+
   /** Reads the current definition. */
   async load(call: Call): Promise<View<V>> {
     return this.see((await readLatest(this.session, [this.stateKey], call))[0]);
@@ -112,6 +135,7 @@ export class Table<V, K> extends Namespace<V, K> {
       modRevision,
       kept: this.indexes.filter(({ name }) => known.some((index) => index.name === name)),
       complete: this.indexes.filter(({ name }) => known.some((index) => index.name === name && index.complete)),
+      invalid: this.indexes.filter(({ name }) => known.some((index) => index.name === name && isInvalid(index))),
       isWritable: state !== undefined && canWrite(this, state),
       condition: {
         ...isUnchanged,
@@ -125,9 +149,12 @@ export class Table<V, K> extends Namespace<V, K> {
     return this.#view;
   }
 
-  /** Returns a definition to write under, which its condition will validate. Throws an IndexError if the current one forbids that. */
+  /**
+   * Returns a definition to write under, which its condition will validate. Throws an IndexError if the current one forbids that.
+   * One with an invalid index is read again, because it can make a write reject without a commit.
+   */
   async viewForWrite(call: Call): Promise<View<V>> {
-    return this.#view?.isWritable === true ? this.#view : this.loadWritable(call);
+    return this.#view?.isWritable === true && this.#view.invalid.length === 0 ? this.#view : this.loadWritable(call);
   }
 
   /** Like `viewForWrite`, but reads the definition. If an unfinished migration is in the way, it waits for that or undoes it. */
@@ -158,8 +185,14 @@ export class Table<V, K> extends Namespace<V, K> {
   }
 
   /** Replaces the definition, and forgets the position of its backfill. Returns false if it has changed, or a condition fails. */
-  async store(view: View<V>, state: State, call: Call, conditions: readonly Condition[] = []): Promise<boolean> {
-    const writes = [{ key: this.stateKey, value: utf8(JSON.stringify(state)) }, { deleteRange: singleKeyRange(this.progressKey) }];
+  async store(
+    view: View<V>,
+    state: State,
+    call: Call,
+    conditions: readonly Condition[] = [],
+    more: readonly Write[] = [],
+  ): Promise<boolean> {
+    const writes = [{ key: this.stateKey, value: encodeState(state) }, { deleteRange: singleKeyRange(this.progressKey) }, ...more];
     return (await commit(this.session, [view.condition, ...conditions], writes, call)).error === undefined;
   }
 
@@ -170,12 +203,30 @@ export class Table<V, K> extends Namespace<V, K> {
     throw new IndexError('incomplete', `${quote(this.prefix)} has no stored definition of its indexes; call migrate first`);
   }
 
+  /** Returns the error for an index that has been complete, and is not now. */
+  invalidError({ name }: DeclaredIndex<V>): IndexError {
+    const cause = 'after an import, a rollback or a write that bypassed it';
+    const message = `the index ${name} of ${quote(this.prefix)} must be built again ${cause}; call migrate`;
+    return new IndexError('incomplete', message, { index: name });
+  }
+
+  /** Returns what to do about a process whose version is lower than the stored one. */
+  adviceIfOlder(state: State): string {
+    const byMigration = `roll back by calling migrate with this definition as version ${state.version + 1}`;
+    const rollback = rolledBack(state);
+    const remedy =
+      typeof rollback === 'object' && canWrite(this, rollback)
+        ? `stop that build and run: distrokv index rollback ${quote(this.prefix, Infinity)}`
+        : `${byMigration}${this.rewrite === undefined ? '' : ' and without its rewrite'}`;
+    return `deploy version ${state.version}, or ${remedy}`;
+  }
+
   #outdated(state: State, verb: string): IndexError {
     const index = state.indexes.find((each) => !declares(this, each))?.name;
     const lacks = index === undefined ? `the rewrite of version ${state.minVersion}` : `the index ${index} as it is stored`;
     const remedy =
       this.version < state.version
-        ? `deploy the current definition, or roll back by calling migrate with this one as version ${state.version + 1}${this.rewrite === undefined ? '' : ' and without its rewrite'}`
+        ? this.adviceIfOlder(state)
         : this.version > state.version
           ? 'call migrate'
           : 'raise the version, and call migrate';

@@ -40,7 +40,7 @@ export interface IndexedOptions<V, I> {
   readonly indexes: I;
   /**
    * Converts a value to the shape of this version. {@link IndexedSpace.migrate} applies it to every record, possibly more than
-   * once, so it must leave a value of the new shape as it is.
+   * once, so it must leave a value of the new shape as it is. `migrate` rejects a function that does not.
    */
   readonly rewrite?: ((value: V) => V) | undefined;
 }
@@ -48,7 +48,7 @@ export interface IndexedOptions<V, I> {
 /**
  * A space whose writes keep its indexes. Create one with {@link indexed}.
  *
- * Every write can also reject with an {@link IndexError}.
+ * Every write can also reject with an {@link IndexError}. While the space has an index, DistroKV refuses any other write to it.
  *
  * @typeParam I - The definitions of the indexes, by name.
  */
@@ -62,7 +62,7 @@ export interface IndexedSpace<V, K, I, In = never> extends Space<V, K, In> {
    * calls of `migrate`, and a later call resumes an interrupted one. It does nothing if the store has a later version under
    * which this process can still write. If a record makes it fail, the previous definition stays in force.
    *
-   * @throws {@link IndexError} `duplicate` if existing records violate a new unique index, `incomplete` if an existing index does
+   * @throws {@link IndexError} `duplicate` if existing records violate a unique index, `incomplete` if an existing index does
    * not match its function, or `outdated`.
    * @throws {@link KvError} `unreadable` if a record cannot be decoded and there is no `onUnreadable`.
    */
@@ -138,8 +138,7 @@ export interface Index<V, K, X> {
   /** Lists the records whose index key is `key`, or lies within the bounds. A record appears once for each such key. */
   list(options?: { readonly key?: X } & ListOptions<X>): PagedListing<[K, V]>;
   /**
-   * Returns the number of results that `list` would have. It reads the entries, and only those records that have a TTL. So it
-   * counts an entry that a write past the index has made stale, until {@link IndexedSpace.verify} has repaired it.
+   * Returns the number of results that `list` would have. It reads the entries, and only those records that have a TTL.
    */
   count(options?: { readonly key?: X } & Bounds<X> & { readonly at?: number | undefined } & Call): Promise<number>;
   /**
@@ -155,7 +154,7 @@ export interface Index<V, K, X> {
 
 /** Options for {@link IndexedSpace.migrate}. An unreadable record that is skipped is neither indexed nor rewritten. */
 export interface MigrateOptions extends SkipUnreadable, Call {
-  /** Called after each batch. */
+  /** Called when a step begins, and after each of its batches. */
   readonly onProgress?: ((progress: MigrateProgress) => void) | undefined;
 }
 
@@ -167,8 +166,15 @@ export interface DryRunResult {
 
 /** How far {@link IndexedSpace.migrate} has come. */
 export interface MigrateProgress {
-  /** `drop` counts the entries of dropped indexes. `backfill` then counts records, including those of interrupted calls. */
-  readonly step: 'drop' | 'backfill';
+  /**
+   * The steps are, if they are needed:
+   *
+   * - `check` compares the existing indexes with the records, and counts both entries and records.
+   * - `dry-run` counts the records on which it has tried a `rewrite`.
+   * - `drop` counts the entries of dropped indexes.
+   * - `backfill` counts records, including those of interrupted calls.
+   */
+  readonly step: 'check' | 'dry-run' | 'drop' | 'backfill';
   /** How many are finished. */
   readonly done: number;
   /** How many there are. It is an estimate while others write. */

@@ -1,6 +1,6 @@
 // The writes of an indexed space outside transactions. Each reads its records, and commits a plan if they are unchanged.
 import type { Call, Guard } from '../call.ts';
-import { ConflictRetries } from '../conflict-retries.ts';
+import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
 import { KvError } from '../errors.ts';
 import { prefixRange, singleKeyRange } from '../key-range.ts';
 import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
@@ -46,7 +46,7 @@ export async function persist<V, K>(table: Table<V, K>, read: () => Promise<Draf
   for (;;) {
     const result = await attempt(table, await read(), call, intent);
     if (result.conflict === undefined) return result.revision;
-    if (!(await retries.next(call.signal))) throw result.conflict;
+    if (!(await retries.next(call.signal))) throw gaveUp(result.conflict);
   }
 }
 

@@ -2,7 +2,7 @@
 // value that it would have got alone. If one of them moves toward a bound of its schema, the counter is read and compared.
 import { quote } from '@distrokv/base';
 import type { Guard } from '../call.ts';
-import { ConflictRetries } from '../conflict-retries.ts';
+import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
 import { type CodecIncrement, addAmounts, addChecked, addToCounter, checkAmount, encodeCounter, isBounded, reads } from '../counter.ts';
 import { KvError } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
@@ -34,12 +34,14 @@ async function commitAll(session: Session, calls: readonly IncrementCall[], opti
   for (;;) {
     const error = await (isChecked ? commitChecked : commitSum)(session, calls, options, retries);
     if (error === undefined) return;
-    if (!isChecked || error.code !== 'conflict') throw error;
+    if (error.code !== 'conflict') throw error;
+    // On etcd, the commit itself has retried.
+    if (!isChecked) throw gaveUp(error);
     if (await retries.next(options.signal)) continue;
     // The calls that move away from the bounds must not share the conflict.
     const bounded = calls.filter(({ input, isSettled }) => !isSettled && isBounded(input));
-    if (bounded.length === 0) throw error;
-    for (const call of bounded) call.reject(error);
+    if (bounded.length === 0) throw gaveUp(error);
+    for (const call of bounded) call.reject(gaveUp(error));
   }
 }
 

@@ -3,7 +3,7 @@
 import { mvccpb } from '@distrokv/proto';
 import type { Guard } from '../call.ts';
 import { isNormalizing } from '../codecs/codec.ts';
-import { ConflictRetries } from '../conflict-retries.ts';
+import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
 import { throwHandling } from '../promises.ts';
@@ -68,7 +68,8 @@ async function commitUpdates(session: Session, calls: readonly UpdateCall[], opt
     const conditions = [...claimConditions(options.holding), unchanged(key, stored?.modRevision ?? 0, false)];
     const outcome = await commit(session, conditions, [put], options, false, retries);
     if (!outcome.error) return settle();
-    if (outcome.error.code !== 'conflict' || !(await retries.next(options.signal))) throw outcome.error;
+    if (outcome.error.code !== 'conflict') throw outcome.error;
+    if (!(await retries.next(options.signal))) throw gaveUp(outcome.error);
     [stored] = outcome.found;
   }
 }

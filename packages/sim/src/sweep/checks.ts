@@ -38,7 +38,7 @@ const MAX_OVERHEAD = 4;
 /** The further requests of a call that backs off while a failure lasts, on each member. Calls in one line share them. */
 const MAX_RETRIES = 50;
 /** The errors after which the same call can succeed without anyone's help. */
-const RETRYABLE: readonly ErrorName[] = ['unreachable', 'no-answer', 'busy', 'no-leader', 'unavailable', 'overloaded'];
+const RETRYABLE: readonly ErrorName[] = ['unreachable', 'no-answer', 'busy', 'no-leader', 'unavailable', 'overloaded', 'contended'];
 
 /** Throws a Violation at the first check that fails. */
 export function checkCalls(setting: Setting, observed: Observed): void {
@@ -60,6 +60,7 @@ function checkError({ row, isEtcd, failure }: Setting, i: number, error: unknown
   const [name, topic] = [error.reason ?? error.code, failure?.topic];
   const allowed: ErrorName[] = [...(row.errors ?? []), ...(row.kind !== 'background' || topic?.isFinal ? (topic?.errors ?? []) : [])];
   if (topic?.losesResponses && row.kind === 'write' && (isEtcd || row.isUnnumbered)) allowed.push('unknown-outcome', 'unreachable');
+  if (allowed.includes('conflict')) allowed.push('contended');
   if (!allowed.includes(name)) fail(`call ${i} rejected with ${name}: ${error.message}`);
   if (error.retryable !== (RETRYABLE.includes(name) && !error.maybeApplied)) fail(`${name} has retryable ${error.retryable}`);
   if (row.kind === 'read' && error.maybeApplied) fail(`a read rejected with ${name} and maybeApplied`);

@@ -22,7 +22,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     isExpected: (violation) => /rejected with unknown-outcome: \S+ no response within /.test(violation),
     reason:
       'A write on a dead connection that was replaced times out. The client cannot tell it from a slow upload, which would fail if it were sent again sooner.',
-    seed: 2,
+    seed: 3,
   },
   {
     // See "A write rejects with `unknown-outcome` in a healthy cluster" in docs/reference/known-issues.md.

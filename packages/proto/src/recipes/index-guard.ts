@@ -1,0 +1,177 @@
+// The rule that keeps writes from bypassing the indexes of a space. The server enforces it, and the command line does on etcd.
+//
+// The space `NAME/` is indexed while the key `NAME.index/state` holds a definition with an index (packages/kv/FORMAT.md). Only the
+// application can compute the entries, and each of its writes compares that key. So any other write to the space is refused.
+//
+// No list of the indexed spaces exists. The names that a key could belong to are its own prefixes, and the caller looks them up.
+//
+// Members apply this rule to logged commands, so changing which writes it refuses needs a feature level.
+import { compareBytes, concatBytes, equalBytes, utf8 } from '@distrokv/base';
+import type * as keyspb from '../generated/keys.ts';
+import type * as pb from '../generated/rpc.ts';
+import { parseJson } from './queue-records.ts';
+
+/** These bound the lookups for one key. The prefix of an indexed space must be within both. */
+export const MAX_INDEXED_PREFIX = { bytes: 1024, separators: 32 } as const;
+
+const [DOT, SLASH] = [0x2e, 0x2f];
+const STATE = utf8('.index/state');
+/** The ends of the keys after `NAME`. `OWN` has the entries, `checked` and `progress`, but not `running/`. */
+const RECORDS = [utf8('/'), utf8('0')] as const;
+const ENTRIES = [utf8('.index/by/'), utf8('.index/by0')] as const;
+const OWN = [utf8('.index/'), utf8('.index/r')] as const;
+const NONE: readonly Uint8Array[] = [];
+
+/** Returns `NAME` if the space whose `NAME` is `bytes[start, end)` is indexed. Equal names should be the same array. */
+export type IndexedLookup = (bytes: Uint8Array, start: number, end: number) => Uint8Array | undefined;
+
+type Span = readonly [from: Uint8Array, to: Uint8Array];
+
+export function definitionKeyOf(name: Uint8Array): Uint8Array {
+  return concatBytes([name, STATE]);
+}
+
+export function isDefinitionKey(bytes: Uint8Array, start = 0, end: number = bytes.length): boolean {
+  return end - start >= STATE.length && occursAt(STATE, bytes, end - STATE.length);
+}
+
+/** Returns the `NAME` in `NAME.index/state`, or undefined for any other key. */
+export function nameInDefinitionKey(key: Uint8Array): Uint8Array | undefined {
+  return isDefinitionKey(key) ? new Uint8Array(key.subarray(0, -STATE.length)) : undefined;
+}
+
+export function recordsPrefixOf(name: Uint8Array): Uint8Array {
+  return concatBytes([name, RECORDS[0]]);
+}
+
+/** A definition without an index or a running rewrite leaves the space open, so that plain writers can be replaced one by one. */
+export function isGuarding(definition: Uint8Array): boolean {
+  const { format, indexes, rewriting } = (parseJson(definition) ?? {}) as Record<string, unknown>;
+  return format === 1 && Array.isArray(indexes) && (indexes.length > 0 || rewriting === true);
+}
+
+/** Returns whether the rule can find a space with this prefix. */
+export function isGuardable(prefix: Uint8Array): boolean {
+  const separators = prefix.filter((byte) => byte === DOT || byte === SLASH).length;
+  return prefix.length <= MAX_INDEXED_PREFIX.bytes && separators <= MAX_INDEXED_PREFIX.separators;
+}
+
+/** Returns the text that follows "etcdserver: write bypasses an index: ". `prefix` is quoted. */
+export function bypassAdvice(prefix: string): string {
+  return (
+    `${prefix} is an indexed space; write through the result of indexed(), or with a distrokv command and --invalidate-indexes, ` +
+    'after which the application must call migrate'
+  );
+}
+
+/** Returns the names of the indexed spaces that a put of the key `bytes[start, end)` bypasses. It usually allocates nothing. */
+export function bypassedByKey(bytes: Uint8Array, start: number, end: number, lookUp: IndexedLookup): readonly Uint8Array[] {
+  let names = NONE;
+  const last = Math.min(end, start + MAX_INDEXED_PREFIX.bytes);
+  for (let at = start, separators = 0; at < last; at++) {
+    const byte = bytes[at];
+    if (byte !== SLASH && byte !== DOT) continue;
+    const name = byte === SLASH || isOwnKey(bytes, at, end) ? lookUp(bytes, start, at) : undefined;
+    if (name !== undefined) names = [...names, name];
+    if (++separators === MAX_INDEXED_PREFIX.separators) break;
+  }
+  return names;
+}
+
+/** Returns the names of the indexed spaces that a write bypasses. As with permissions, both branches of a transaction count. */
+export function bypassedByWrite({ txn, changes = [] }: Partial<keyspb.WriteRequest>, lookUp: IndexedLookup): readonly Uint8Array[] {
+  if (txn !== undefined && changes.length === 0 && deletesStaleEntry(txn)) return NONE;
+  const names = inBranch(txn?.compare ?? [], txn?.success ?? [], changes, lookUp);
+  const others = txn === undefined ? NONE : inBranch([], txn.failure, [], lookUp);
+  return others.length === 0 ? names : [...new Set([...names, ...others])];
+}
+
+function inBranch(
+  compares: readonly pb.Compare[],
+  ops: readonly pb.RequestOp[],
+  changes: readonly keyspb.KeyChange[],
+  lookUp: IndexedLookup,
+): readonly Uint8Array[] {
+  let touched: Set<Uint8Array> | undefined;
+  for (const { request } of ops) for (const name of touchedBy(request, lookUp)) (touched ??= new Set()).add(name);
+  for (const { key } of changes) for (const name of bypassedByKey(key, 0, key.length, lookUp)) (touched ??= new Set()).add(name);
+  return touched === undefined ? NONE : [...touched].filter((name) => !isAllowed(name, compares, ops));
+}
+
+function touchedBy(op: pb.RequestOp['request'], lookUp: IndexedLookup): readonly Uint8Array[] {
+  if (op === undefined || op.case === 'requestRange') return NONE;
+  if (op.case === 'requestTxn') return bypassedByWrite({ txn: op.value }, lookUp);
+  const { key } = op.value;
+  return op.case === 'requestPut' || op.value.rangeEnd.length === 0
+    ? bypassedByKey(key, 0, key.length, lookUp)
+    : touchedByRange(op.value, lookUp);
+}
+
+/** A space that lies wholly inside a range loses its definition too, so only those in which the range starts or ends matter. */
+function touchedByRange(range: pb.DeleteRangeRequest, lookUp: IndexedLookup): readonly Uint8Array[] {
+  return [range.key, range.rangeEnd].flatMap((key) => {
+    const head = key.subarray(0, MAX_INDEXED_PREFIX.bytes);
+    const ends = [...head.keys()].filter((at) => key[at] === DOT || key[at] === SLASH).slice(0, MAX_INDEXED_PREFIX.separators);
+    return ends
+      .map((at) => lookUp(key, 0, at))
+      .filter((name) => name !== undefined)
+      .filter((name) => overlaps(range, spanOf(name, RECORDS)) || overlaps(range, spanOf(name, OWN)));
+  });
+}
+
+/** A space without a definition is not indexed, and one without records and entries has the right indexes. */
+function isAllowed(name: Uint8Array, compares: readonly pb.Compare[], ops: readonly pb.RequestOp[]): boolean {
+  const isDefinition = (key: Uint8Array): boolean =>
+    key.length === name.length + STATE.length && isDefinitionKey(key) && occursAt(name, key, 0);
+  if (compares.some(({ key, rangeEnd }) => rangeEnd.length === 0 && isDefinition(key))) return true;
+  const deletes = ops.flatMap(({ request }) => (request?.case === 'requestDeleteRange' ? request.value : []));
+  const definition = definitionKeyOf(name);
+  const isDeleted = (span: Span): boolean => deletes.some((range) => covers(range, span));
+  return (
+    deletes.some((range) => (range.rangeEnd.length === 0 ? isDefinition(range.key) : contains(range, definition))) ||
+    (isDeleted(spanOf(name, RECORDS)) && isDeleted(spanOf(name, ENTRIES)))
+  );
+}
+
+/** Recognizes the request with which a repair deletes one entry if it is unchanged, and otherwise reads it. */
+function deletesStaleEntry({ compare, success, failure }: pb.TxnRequest): boolean {
+  if (compare.length !== 1 || success.length !== 1 || failure.length !== 1) return false;
+  const [op, read] = [success[0]?.request, failure[0]?.request];
+  if (op?.case !== 'requestDeleteRange' || op.value.rangeEnd.length > 0 || read?.case !== 'requestRange') return false;
+  const { key } = op.value;
+  return equalBytes(key, (compare[0] as pb.Compare).key) && key.some((_, at) => occursAt(ENTRIES[0], key, at));
+}
+
+/** Returns whether `bytes[at, end)`, which follows a name, is the rest of a key that belongs to its indexes. */
+function isOwnKey(bytes: Uint8Array, at: number, end: number): boolean {
+  const [folder, limit] = OWN;
+  if (end - at < folder.length || !occursAt(folder, bytes, at)) return false;
+  const rest = bytes.subarray(at, end);
+  return compareBytes(rest, limit) < 0 || equalBytes(rest, STATE);
+}
+
+function spanOf(name: Uint8Array, [from, to]: Span): Span {
+  return [concatBytes([name, from]), concatBytes([name, to])];
+}
+
+function contains({ key: start, rangeEnd }: pb.DeleteRangeRequest, key: Uint8Array): boolean {
+  return compareBytes(start, key) <= 0 && compareToEnd(key, rangeEnd) < 0;
+}
+
+function covers({ key, rangeEnd }: pb.DeleteRangeRequest, [from, to]: Span): boolean {
+  return compareBytes(key, from) <= 0 && compareToEnd(to, rangeEnd) <= 0;
+}
+
+function overlaps({ key, rangeEnd }: pb.DeleteRangeRequest, [from, to]: Span): boolean {
+  return compareBytes(key, to) < 0 && compareToEnd(from, rangeEnd) < 0;
+}
+
+/** In etcd's notation, an end of one zero byte follows every key. */
+function compareToEnd(key: Uint8Array, rangeEnd: Uint8Array): number {
+  return rangeEnd.length === 1 && rangeEnd[0] === 0 ? -1 : compareBytes(key, rangeEnd);
+}
+
+function occursAt(part: Uint8Array, bytes: Uint8Array, at: number): boolean {
+  for (let i = part.length - 1; i >= 0; i--) if (bytes[at + i] !== part[i]) return false;
+  return true;
+}
