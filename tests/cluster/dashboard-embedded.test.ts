@@ -67,7 +67,7 @@ test('only a request with the key gets data, and a ticket yields the key once', 
   assert.equal((await send(url, 'POST', range, { ...key, origin: 'http://127.0.0.1:1' }))[0], 403);
 });
 
-test('a browser shows and edits a shared store, warns of indexes, and follows a restart of the application', async (t) => {
+test('a browser shows and edits a shared store, refuses to bypass an index, and follows a restart of the application', async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
   const path = join(directory, 'shown');
@@ -85,7 +85,7 @@ test('a browser shows and edits a shared store, warns of indexes, and follows a 
   await page.waitForText(/settings\/[^]*users\//);
   assert.equal(await page.evaluate('location.search + document.cookie'), '');
 
-  const warning = /users\/ is an indexed space[^]*verify\(\{ repair: true \}\)/;
+  const refusal = /"users\/" is an indexed space/;
   const type = (selector: string, text: string): Promise<unknown> =>
     page.evaluate(`{
       const field = document.querySelector('${selector}');
@@ -95,15 +95,19 @@ test('a browser shows and edits a shared store, warns of indexes, and follows a 
   await clickButton(page, 'New key');
   await page.waitFor(`document.activeElement.name === 'key'`);
   await type('.new-key input', 'users/bob');
-  await page.waitForText(warning);
+  await clickButton(page, 'Save');
+  await page.waitForText(refusal);
   await clickButton(page, 'Cancel');
   await clickButton(page, 'users/');
-  await clickButton(page, 'Delete folder');
-  await page.evaluate(`document.querySelector('.folder-menu').open = true`);
-  await page.waitForText(warning);
-  await page.load(() => page.evaluate('location.reload()'));
   await clickButton(page, 'ada');
-  await page.waitForText(warning);
+  await page.waitForText(/ada@example/);
+  await clickButton(page, 'Edit');
+  await page.waitFor(`document.activeElement.tagName === 'TEXTAREA'`);
+  await type('textarea', '{}');
+  await clickButton(page, 'Save');
+  await page.waitForText(refusal);
+  await clickButton(page, 'Cancel');
+  assert.deepEqual(await users.list().toArray(), [['ada', { email: 'ada@example.com' }]]);
   await saveScreenshot(page, 'embedded-keys');
 
   await page.evaluate('location.hash = "#keys/settings/?settings/theme"');

@@ -29,6 +29,7 @@ const table = {
   'not-an-integer': ['invalid-argument', 'value is not an integer'],
   'counter-overflow': ['out-of-range', 'increment would overflow'],
   'invalid-key-change': ['invalid-argument', 'invalid key change'],
+  'bypasses-index': ['failed-precondition', 'write bypasses an index'],
   'quota-exceeded': ['resource-exhausted', 'quota exceeded'],
   'invalid-quota': ['invalid-argument', 'invalid quota or rate limit'],
   'quota-not-found': ['not-found', 'quota not found'],

@@ -20,6 +20,7 @@ export const LEVELS: readonly string[] = [
   'closing a write session',
   'skipping revisions after a restore, without compacting the history',
   'requiring the peer secret on every peer connection',
+  'the state machine refuses a write that bypasses an index',
 ];
 
 /**
@@ -45,6 +46,7 @@ export const LEVEL = {
   closedSessions: 7,
   skippedRevisions: 8,
   peerSecret: 9,
+  indexGuard: 10,
 } as const;
 
 const LEVEL_KEY = utf8('level');

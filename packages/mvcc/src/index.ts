@@ -11,6 +11,7 @@ export type { UserPermissions } from './auth/permissions.ts';
 export { type BrowseScope, countSteps, listSteps, searchSteps } from './read/browse.ts';
 export * from './request-validation.ts';
 export * from './apply/command.ts';
+export { bypassesIndex } from './apply/index-guard.ts';
 export type { Scope } from './apply/deletions.ts';
 export { Unfinished } from './apply/remainder.ts';
 export { withTxn } from './commands/keys.ts';

@@ -154,6 +154,7 @@ const COMMANDS: { readonly [K in Unguarded['kind']]: readonly (RequestOf<K> | ((
   'separate-values': [undefined],
   'skip-revisions': [{ revision: 2000, physical: false }],
   'require-peer-secret': [undefined],
+  'guard-indexes': [undefined],
   'open-session': [{ id: 1 }],
   'resolve-write': [{ session: 1, slot: 0, sequence: 1 }],
   'close-session': [{ id: 1 }],

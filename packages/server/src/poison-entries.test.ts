@@ -243,7 +243,7 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     await cluster.stop();
     // Clients cannot influence these commands.
     assert.deepEqual(
-      [...kinds, 'timeline', 'separate-values', 'skip-revisions', 'require-peer-secret'].sort(),
+      [...kinds, 'timeline', 'separate-values', 'skip-revisions', 'require-peer-secret', 'guard-indexes'].sort(),
       ['guarded', ...Object.keys(commands)].sort(),
       'a kind of command was never applied: extend this test',
     );

@@ -13,10 +13,6 @@ export function isTenant({ account }: Viewer): boolean {
   return account?.isRoot === false;
 }
 
-export function canReadKey({ account }: Viewer, key: string): boolean {
-  return covers(rangesOf(account, 'canRead'), [atob(key), `${atob(key)}\0`]);
-}
-
 export function canWriteKey(viewer: Viewer, key: string): boolean {
   return covers(writable(viewer), [atob(key), `${atob(key)}\0`]);
 }

@@ -7,6 +7,8 @@ import { NUMBERED } from '../commands/sessions.ts';
 import { type Command, type Unguarded, commands, definitionOf, kindsByTag } from '../commands/table.ts';
 import { StoreError } from '../errors.ts';
 import { isBorrowed } from '../fast-path/borrowed.ts';
+import { BorrowedTxn } from '../fast-path/compare-and-swap.ts';
+import { BorrowedPut } from '../fast-path/put.ts';
 
 /** The location of an encoded command in a log entry: `data[start, end)`. */
 export interface LogSlice {
@@ -14,6 +16,9 @@ export interface LogSlice {
   readonly start: number;
   readonly end: number;
 }
+
+const peekedPut = { kind: 'put', request: new BorrowedPut() } as const;
+const peekedSwap = { kind: 'txn', request: new BorrowedTxn() } as const;
 
 /** A command that is ready to be copied into a log entry. */
 export class LogCommand {
@@ -63,6 +68,15 @@ export class LogCommand {
     if (this.command !== undefined) return this.command;
     const bytes = Buffer.allocUnsafe(this.byteLength);
     return decodeCommand(bytes, 0, this.writeTo(bytes, 0));
+  }
+
+  /** Returns the kind and the request without decoding anything. The result is borrowed. */
+  peek(): Unguarded {
+    if (this.command !== undefined) return unguarded(this.command);
+    const { bytes, start, end } = this.#body;
+    const peeked = this.#tag === commands.put.tag ? peekedPut : peekedSwap;
+    peeked.request.read(bytes, start, end);
+    return peeked;
   }
 
   /** Writes the command at offset `at` and returns the offset after it. */

@@ -1,9 +1,9 @@
 // Applies commands. Each one passes the same stages, which its row in the command table fills in:
 //
-//   earlier deletions → prefetch (on a slow disk) → feature level → authorization → write session → alarms
-//   → effect (whose puts check prefix quotas) → new revision
+//   earlier deletions → prefetch (on a slow disk) → feature level → authorization → write session → indexes
+//   → alarms → effect (whose puts check prefix quotas) → new revision
 import { type Deferred, deferred, revision } from '@distrokv/base';
-import type { keyspb } from '@distrokv/proto';
+import { type IndexedLookup, definitionKeyOf, type keyspb } from '@distrokv/proto';
 import type { Span } from '../auth/allowed-keys.ts';
 import type { CallerCheck } from '../auth/check-caller.ts';
 import { type Caller, CallerReader } from '../auth/commands.ts';
@@ -18,6 +18,8 @@ import type { StateParts } from '../state/replicated-state.ts';
 import { type Steps, type Work, after, afterWait } from '../steps.ts';
 import { type Prefetch, inBatches } from '../storage/prefetch.ts';
 import { type LogSlice, WriteIdReader, decodeCommand, unguarded } from './command.ts';
+import type { Deletions } from './deletions.ts';
+import { bypassesIndex } from './index-guard.ts';
 import { Remainder } from './remainder.ts';
 
 const BLOCKING: ApplyOptions = { nonBlocking: false, isAwaited: true };
@@ -98,11 +100,22 @@ export class StateMachine {
     options: ApplyOptions,
   ): Work<R> {
     const { deletions, spaces } = this.#context;
-    const affecting = deletions.pending.length === 0 ? deletions.pending : deletions.affecting(row.scope(request), row.addedBytes(request));
+    const affecting = deletions.pending.length === 0 ? deletions.pending : this.#deletionsAffecting(row, request);
     if (affecting.length > 0) return after(deletions.finish(affecting), () => this.#run(row, request, caller, id, options));
     if (row.prefetch === undefined || !options.nonBlocking || !spaces.kv.isDiskSlow())
       return this.#runLoaded(row, request, caller, id, options);
     return after(inBatches(row.prefetch(this.#context, request)), () => this.#runLoaded(row, request, caller, id, options));
+  }
+
+  /** Whether a space is indexed must not depend on how far this member has come with deleting its definition. */
+  #deletionsAffecting<Q, R>(row: CommandDefinition<Q, R>, request: Q): Deletions['pending'] {
+    const { deletions } = this.#context;
+    const isBeingDeleted: IndexedLookup = (bytes, start, end) => {
+      const name = bytes.subarray(start, end);
+      return deletions.covers(definitionKeyOf(name)) ? name : undefined;
+    };
+    const dependsOnDefinition = this.level >= LEVEL.indexGuard && row.bypasses?.(request, isBeingDeleted)[0] !== undefined;
+    return deletions.affecting(dependsOnDefinition ? 'everything' : row.scope(request), row.addedBytes(request));
   }
 
   #runLoaded<Q, R>(
@@ -127,7 +140,9 @@ export class StateMachine {
   }
 
   #runAdmitted<Q, R>(row: CommandDefinition<Q, R>, request: Q, options: ApplyOptions): Work<R> {
-    const { alarms, state, writes } = this.#context;
+    const { alarms, indexGuard, state, writes } = this.#context;
+    const bypassed = this.level >= LEVEL.indexGuard ? row.bypasses?.(request, indexGuard.lookUp)[0] : undefined;
+    if (bypassed !== undefined) throw bypassesIndex(bypassed);
     if (row.addedBytes(request) > 0) alarms.checkSpace();
     else if (row.ifCorrupt === 'reject') alarms.checkNotCorrupt();
     writes.begin(state.revision);

@@ -36,6 +36,8 @@ export const adminCommands: {
   readonly 'separate-values': CommandDefinition<undefined, undefined>;
   /** From now on, members reject a peer that has not proved that it has the peer secret. */
   readonly 'require-peer-secret': CommandDefinition<undefined, undefined>;
+  /** Makes the state machine refuse the writes that bypass an index. Its only effect is its feature level. */
+  readonly 'guard-indexes': CommandDefinition<undefined, undefined>;
   /** Skips revisions, so that a cluster can take over from one whose revision is higher. */
   readonly 'raise-revision': CommandDefinition<pb.CompactionRequest, pb.CompactionResponse>;
   /** Like `raise-revision`, but keeps the history. Only the first leader of a restored cluster proposes it. */
@@ -140,6 +142,17 @@ export const adminCommands: {
     ifCorrupt: 'apply',
     scope: noKeys,
     apply: ({ cluster }) => cluster.requirePeerSecret(),
+  },
+  'guard-indexes': {
+    tag: 34,
+    codec: { encode: () => new Uint8Array(1), decode: () => undefined },
+    level: LEVEL.indexGuard,
+    lane: 'internal',
+    authorize: 'proposer-only',
+    addedBytes: () => 0,
+    ifCorrupt: 'apply',
+    scope: noKeys,
+    apply: () => undefined,
   },
   'raise-revision': {
     tag: 30,

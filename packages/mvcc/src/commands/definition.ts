@@ -1,7 +1,8 @@
 // What a row of the command table (table.ts) must state, and the parts of the store that it may use.
-import type { Summarizer } from '@distrokv/proto';
+import type { IndexedLookup, Summarizer } from '@distrokv/proto';
 import type { CommandWrites } from '../apply/command-writes.ts';
 import type { Deletions, Scope } from '../apply/deletions.ts';
+import type { IndexGuard } from '../apply/index-guard.ts';
 import type { KeyDeletes } from '../apply/key-deletes.ts';
 import type { Remainder } from '../apply/remainder.ts';
 import type { CallerCheck } from '../auth/check-caller.ts';
@@ -31,6 +32,8 @@ export interface CommandDefinition<Request, Result> {
   readonly authorize: 'proposer-only' | ((check: CallerCheck, request: Request) => Work<void>);
   /** Estimates the space that the command takes. Unless that is 0, it is rejected when there is none, and under any alarm. */
   readonly addedBytes: (request: Request) => number;
+  /** For a command that writes a client's keys, returns the names of the indexed spaces that it bypasses (apply/index-guard.ts). */
+  readonly bypasses?: (request: Request, lookUp: IndexedLookup) => readonly Uint8Array[];
   /** Whether the command is rejected under a CORRUPT alarm. */
   readonly ifCorrupt: 'reject' | 'apply';
   /** The keys that it depends on, apart from those of leases. It waits for the deletions that affect them (apply/deletions.ts). */
@@ -53,6 +56,7 @@ export interface ApplyContext extends StateParts {
   readonly writes: CommandWrites;
   readonly deletes: KeyDeletes;
   readonly deletions: Deletions;
+  readonly indexGuard: IndexGuard;
   readonly counts: StoreCounts;
   /** Leaves a part of the response to be filled in after the command has ended. */
   readonly addToRemainder: Remainder['add'];

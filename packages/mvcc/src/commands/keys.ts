@@ -1,6 +1,6 @@
 // The commands of the `distrokv.Keys` service (proto/keys.proto). leases/expiries.ts explains how keys expire.
 import { EMPTY, quote, utf8 } from '@distrokv/base';
-import { KEY_EXPIRY_LEASE, changesSummary, keyspb, etcdserverpb as pb } from '@distrokv/proto';
+import { type IndexedLookup, KEY_EXPIRY_LEASE, bypassedByWrite, changesSummary, keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
 import { Removal } from '../apply/removal.ts';
 import { leasesOf } from '../auth/check-caller.ts';
@@ -49,6 +49,7 @@ export const keysCommands: {
     lane: 'fair',
     authorize: (check, command) => check.keys(command, leasesOf(command.request?.txn ?? NO_TXN)),
     addedBytes: writeBytes,
+    bypasses,
     ifCorrupt: 'reject',
     scope: writeScope,
     prefetch: prefetchWrite,
@@ -62,6 +63,7 @@ export const keysCommands: {
     lane: 'fair',
     authorize: (check, command) => check.keys(command, []),
     addedBytes: () => 0,
+    bypasses,
     ifCorrupt: 'reject',
     scope: writeScope,
     prefetch: prefetchWrite,
@@ -84,6 +86,10 @@ export const keysCommands: {
 
 export function withTxn(command: keyspb.WriteCommand, txn: pb.TxnRequest): keyspb.WriteCommand {
   return { ...command, request: { changes: command.request?.changes ?? [], txn } };
+}
+
+function bypasses({ request }: keyspb.WriteCommand, lookUp: IndexedLookup): readonly Uint8Array[] {
+  return bypassedByWrite(request ?? {}, lookUp);
 }
 
 function writeScope({ request }: keyspb.WriteCommand): KeyRange[] {

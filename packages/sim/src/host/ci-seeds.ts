@@ -51,7 +51,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   'periodic-sync': [1, 2, 5, 7],
   'exactly-once': [36],
   'batched-gets': [56],
-  records: [1, 2],
+  records: [1, 5],
   bookings: [92],
   'silent-connections': [90],
   'slow-disk-leases': [160],

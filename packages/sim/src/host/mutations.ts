@@ -335,7 +335,15 @@ export const mutations: readonly Mutation[] = [
     find: 'conditions.push(unchanged(key, old?.modRevision ?? 0));',
     replace: '',
     scenario: 'records',
-    ciSeed: 2,
+    ciSeed: 5,
+  },
+  {
+    name: 'indexes: the guard keeps what it has learned before a definition was stored',
+    file: 'mvcc/dist/apply/index-guard.js',
+    find: 'this.#slots.fill(undefined);',
+    replace: ';',
+    scenario: 'records',
+    ciSeed: 1,
   },
   // --- Derived state ---
   {

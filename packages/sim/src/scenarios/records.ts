@@ -1,5 +1,6 @@
 // The records scenario. Applications of three versions write, expire and list the records of an indexed space, while others
-// migrate it and are killed halfway, and members fail. Some seeds have only the etcd API. checkers/records.ts has the model.
+// migrate it and are killed halfway, and members fail. A plain writer tries to get past the indexes meanwhile.
+// Some seeds have only the etcd API. checkers/records.ts has the model.
 import { fromUtf8 } from '@distrokv/base';
 import { type Client, createClient, type mvccpb } from '@distrokv/client';
 import { createMemoryEnv } from '@distrokv/env';
@@ -41,7 +42,7 @@ export async function recordsScenario(world: World): Promise<void> {
     const writing = Promise.all(range(WRITERS).map((i) => run.work(version - (i % 2), () => isOver)));
     const migrating = run.abandon(version).then(() => Promise.all([run.migrate(version), run.migrate(version)]));
     const fault = world.sleep(400 * world.random.float()).then(() => injectFault(world, leader));
-    await Promise.all([writing, fault, migrating.then(() => (isOver = true))]);
+    await Promise.all([writing, run.intrude(() => isOver), fault, migrating.then(() => (isOver = true))]);
     await untilHealthy(world);
   }
   await world.sleep(3 * MAX_TTL_MS);
@@ -112,6 +113,26 @@ class Run {
       await (random.chance(0.25) ? this.#read(people, version) : this.#write(people, version));
       await this.#world.sleep(calls * random.float());
     }
+  }
+
+  /** Whatever its outcome is to the caller, a plain write must never be applied. */
+  async intrude(isOver: () => boolean): Promise<void> {
+    const { random } = this.#world;
+    await using kv = this.#connect().kv;
+    const plain = kv.space(RECORDS, json<Person>());
+    do {
+      const [id, person] = [idOf(random.below(INITIAL_RECORDS)), this.#draw(1)];
+      this.#outcomes.set(person.stamp, [0]);
+      const write = pick<() => Promise<unknown>>(random, [
+        () => plain.set(id, person),
+        () => plain.setMany([[id, person]]),
+        () => plain.transaction(async (tx) => tx.set(id, person)),
+        () => plain.delete(id),
+      ]);
+      if ((await write().then(() => undefined, expectKvError)) === undefined)
+        throw new Violation('records', `a plain write of ${id} has succeeded`);
+      await this.#world.sleep(500 * random.float());
+    } while (!isOver());
   }
 
   async check(): Promise<void> {

@@ -2,9 +2,11 @@
 import {
   type Index,
   type IndexedSpace,
+  KvError,
   type PagedListing,
   type Space,
   type Store,
+  type Transaction,
   type TransactionIndex,
   indexed,
   text,
@@ -22,6 +24,14 @@ type Records = IndexedSpace<string, string, typeof INDEXES>;
 
 const spaceOf = (kv: Store): Space<string> => kv.space(`${APP}records/`, text);
 const recordsOf = (kv: Store): Records => indexed(spaceOf(kv), { version: 1, indexes: INDEXES });
+
+/** Writes past the indexes, as any client can on etcd. The read makes the transaction compare the definition. */
+function bypass(kv: Store, write: (tx: Transaction<string, string>) => void): Promise<void> {
+  return kv.transaction(async (tx) => {
+    await tx.get(`${APP}records.index/state`);
+    write(tx.in(spaceOf(kv)));
+  });
+}
 
 /** A call on a space that has `PAIRS` with a TTL, and complete indexes. */
 function row(kind: Row['kind'], run: (records: Records, call: Scene['call'], i: number) => Promise<unknown>, more: Partial<Row> = {}): Row {
@@ -109,7 +119,26 @@ export const TRANSACTION_INDEX_ROWS: RowsOf<TransactionIndex<string, string, str
 type Inherited = Exclude<keyof Space<string>, 'set' | 'setMany' | 'update' | 'delete' | 'clear' | 'touch' | 'transaction'>;
 
 export const INDEXED_SPACE_ROWS: RowsOf<Records, Inherited> = {
-  set: [row('write', (records, call, i) => records.set('id0', mark(i), { ttl: '1h', ...call }), IN_ORDER)],
+  set: [
+    row('write', (records, call, i) => records.set('id0', mark(i), { ttl: '1h', ...call }), IN_ORDER),
+    {
+      variant: 'past the index',
+      kind: 'write',
+      isInvisible: true,
+      async prepare({ kv, other, call }) {
+        await recordsOf(other).migrate();
+        return (i) =>
+          spaceOf(kv)
+            .set(`id${i}`, mark(i), call)
+            .then(
+              () => expect('success', 'a refusal'),
+              (error: unknown) => {
+                if (!(error instanceof KvError && error.reason === 'indexed')) throw error;
+              },
+            );
+      },
+    },
+  ],
   setMany: [row('write', (records, call, i) => records.setMany([['id0', mark(i)]], call), IN_ORDER)],
   update: [row('write', (records, call, i) => records.update('id0', (old = '') => old + mark(i), call), IN_ORDER)],
   delete: [row('write', (records, call) => records.delete('id0', call))],
@@ -139,8 +168,8 @@ export const INDEXED_SPACE_ROWS: RowsOf<Records, Inherited> = {
       async prepare({ kv, other, call }) {
         await spaceOf(other).setMany(PAIRS);
         await recordsOf(other).migrate();
-        await spaceOf(other).set('added', 'value');
-        await spaceOf(other).delete('id1');
+        await bypass(other, (tx) => tx.set('added', 'value'));
+        await bypass(other, (tx) => tx.delete('id1'));
         await recordsOf(other).migrate();
         return () => recordsOf(kv).migrate(call);
       },
@@ -155,7 +184,7 @@ export const INDEXED_SPACE_ROWS: RowsOf<Records, Inherited> = {
       async prepare({ kv, other, call }) {
         await recordsOf(other).migrate();
         await recordsOf(other).set('id0', 'stale');
-        await spaceOf(other).setMany(PAIRS);
+        await bypass(other, (tx) => PAIRS.forEach(([id, value]) => tx.set(id, value)));
         return () => recordsOf(kv).verify({ repair: true, ...call });
       },
     },

@@ -6,7 +6,6 @@ import { errorMessage } from '../text.ts';
 import type { StoreClient } from './store-client.ts';
 import { displayText, decodeUtf8, toBytes } from './bytes.ts';
 import { csv, buildExportFile, type ExportFormat, json, MAX_EXPORT_BYTES } from './export.ts';
-import { IndexWarning } from './index-warning.ts';
 import { explainPermissionError } from './load-error.ts';
 
 const EXPORT_PAGE_SIZE = 1000;
@@ -71,7 +70,6 @@ export function FolderMenu({ store, folder, canWrite, onDeleted }: FolderMenuPro
       canWrite && button('Delete folder', count),
       isBusy && h('button', { type: 'button', onClick: () => (shouldContinue.current = false) }, 'Stop'),
     ),
-    counted && h(IndexWarning, { store, id: folder }),
     counted && h(ConfirmDelete, { name: displayText(folder), count: counted.count, remove: () => void run(() => remove(counted)) }),
     h('p', { role: 'status' }, message),
   );

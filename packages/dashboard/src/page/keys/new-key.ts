@@ -5,7 +5,6 @@ import { takeFocus } from '../focus.ts';
 import { errorMessage } from '../text.ts';
 import type { StoreClient } from './store-client.ts';
 import { decodeUtf8, toBase64, toBytes } from './bytes.ts';
-import { IndexWarning } from './index-warning.ts';
 
 export interface NewKeyProps {
   readonly store: StoreClient;
@@ -16,7 +15,6 @@ export interface NewKeyProps {
 export function NewKey({ store, folder, onSaved }: NewKeyProps): JSX.Element {
   const [isOpen, setOpen] = useState(false);
   const [message, setMessage] = useState('');
-  const [typedKey, setTypedKey] = useState(folder);
   const save = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.target as HTMLFormElement);
@@ -28,11 +26,7 @@ export function NewKey({ store, folder, onSaved }: NewKeyProps): JSX.Element {
       setMessage(errorMessage(error));
     }
   };
-  const open = (): void => {
-    setTypedKey(folder);
-    setOpen(true);
-  };
-  if (!isOpen) return h('button', { type: 'button', onClick: open }, 'New key');
+  if (!isOpen) return h('button', { type: 'button', onClick: () => setOpen(true) }, 'New key');
   return h(
     'form',
     { class: 'editor new-key', onSubmit: (event: SubmitEvent) => void save(event) },
@@ -43,10 +37,8 @@ export function NewKey({ store, folder, onSaved }: NewKeyProps): JSX.Element {
       autocomplete: 'off',
       defaultValue: decodeUtf8(toBytes(folder)) ?? '',
       ref: takeFocus,
-      onInput: (event: InputEvent) => setTypedKey(toBase64((event.target as HTMLInputElement).value)),
     }),
     h('textarea', { name: 'value', 'aria-label': 'Value', placeholder: 'Value', rows: 4 }),
-    h(IndexWarning, { store, id: typedKey }),
     h('button', { type: 'submit' }, 'Save'),
     h('button', { type: 'button', onClick: () => setOpen(false) }, 'Cancel'),
     h('p', { role: 'alert', class: 'warning' }, message),

@@ -1,6 +1,5 @@
 // A client for the key-value and browse calls that the dashboard makes. The JSON gateway encodes 64-bit integers as
 // strings and bytes as base64, and omits fields that are zero or empty.
-import { canReadKey } from '../access.ts';
 import type { Connection } from '../connection.ts';
 import { toBase64 } from './bytes.ts';
 
@@ -133,12 +132,6 @@ export class StoreClient {
   /** Returns undefined if the key does not exist. */
   async modRevision(key: string): Promise<string | undefined> {
     return (await this.#connection.call<{ kvs?: readonly KeyValue[] }>('kv/range', { key, keysOnly: true })).kvs?.[0]?.mod_revision;
-  }
-
-  /** Returns false for a key that the user may not read, without a request, whose denial would appear in the audit log. */
-  async isVisible(key: string): Promise<boolean> {
-    const { view } = this.#connection;
-    return view.state === 'open' && canReadKey(view.history, key) && (await this.modRevision(key)) !== undefined;
   }
 
   /** Returns the remaining TTL of a lease in seconds. */

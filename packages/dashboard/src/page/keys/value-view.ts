@@ -11,7 +11,6 @@ import type { KeyValue, StoreClient } from './store-client.ts';
 import { escapeCodePoint, hexDump, displayText, decodeUtf8, toBase64, toBytes, withLineEndingsOf } from './bytes.ts';
 import { Author } from './author.ts';
 import { History } from './history.ts';
-import { IndexWarning } from './index-warning.ts';
 
 const POLL_INTERVAL_MS = 2000;
 const CONFLICT_MESSAGE = 'Another client has just modified this key, so your change was not applied. The current value is shown below.';
@@ -90,7 +89,6 @@ export function ValueView({ store, state, id, canWrite, onDeleted, close }: Valu
     { class: 'value', 'aria-label': 'Value', onKeyDown: backToList },
     head,
     alert,
-    canWrite && h(IndexWarning, { store, id }),
     editor,
     h(Value, { pair }),
     h(

@@ -4,6 +4,7 @@ import { ApiError, type Caller, type CommandResult, LogCommand, type Unguarded, 
 import { runInSlices } from '../../common/time-slices.ts';
 import { MemberNotConnected } from './errors.ts';
 import type { FeatureLevels } from './feature-levels.ts';
+import { IndexCheck } from './index-check.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Proposals } from './proposals.ts';
 import { WritePipelines } from './write-pipelines.ts';
@@ -27,7 +28,8 @@ export class Proposer {
   constructor(options: ProposerOptions) {
     this.#options = options;
     this.levels = options.levels;
-    const { proposals, store, submit } = options;
+    const { proposals, store } = options;
+    const { submit } = new IndexCheck(options);
     const pipelines = new WritePipelines({
       submit,
       openProposal: () => proposals.openSequence,
