@@ -1,9 +1,12 @@
 // Indexes against a real etcd, whose transactions have rules of their own, and whose TTLs are leases.
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
 import { connect, indexed, json } from '@distrokv/kv';
+import { distrokv } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { installHint } from '../support/programs.ts';
 
@@ -91,7 +94,6 @@ test('a start asks etcd for the end of a range only if that is short, because et
     reversed.push(get.mock.calls.filter((call) => call.arguments[1]?.sort?.descending === true).length);
   }
   assert.deepEqual(reversed, [2, 1, 0]);
-  t.mock.method(process, 'emitWarning', () => {});
   await kv.space('users/', json<User>()).set('imported', { email: 'ada@', tags: [] });
   await users.migrate();
   assert.equal(await users.by.email.count(), 1101);
@@ -115,7 +117,6 @@ test('on etcd, a start indexes a record that was appended to a large space, what
   const client = createClient({ endpoints: etcd.endpoints, requestTimeoutMs: 60_000 });
   t.after(() => client.close());
   const get = t.mock.method(client, 'get');
-  t.mock.method(process, 'emitWarning', () => {});
   await using kv = await connect(client);
   const shapes: Readonly<Record<string, (i: number) => string>> = {
     numbers: String,
@@ -136,4 +137,38 @@ test('on etcd, a start indexes a record that was appended to a large space, what
     await users.migrate();
     assert.equal(await users.by.email.count(), 1, name);
   }
+});
+
+test('on etcd, the commands refuse to bypass an index, invalidate it on request, and roll a migration back', async (t) => {
+  await using etcd = await RealEtcd.start();
+  if (etcd === undefined) return t.skip(installHint('etcd'));
+  await using kv = await connect(etcd.endpoints, { requestTimeout: '60s' });
+  const run = (words: readonly string[], input = ''): Promise<unknown> => {
+    const running = promisify(execFile)(process.execPath, [
+      distrokv,
+      ...words,
+      `--endpoints=${etcd.endpoints.join()}`,
+      '--command-timeout=60s',
+    ]);
+    running.child.stdin?.end(input);
+    return running;
+  };
+  const space = kv.space('users/', json<User>());
+  const indexes = { email: { key: ({ email }: User) => email, unique: true }, tag: { keys: ({ tags }: User) => tags } };
+  const users = indexed(space, { version: 1, indexes });
+  await users.migrate();
+  await users.setMany(Array.from({ length: 40 }, (_, i) => [`${i}`, { email: `${i}@`, tags: ['a'] }]));
+  const valueOf = (email: string): string => JSON.stringify({ email, tags: [] });
+  const rows = Array.from({ length: 200 }, (_, i) => JSON.stringify({ key: `users/new${i}`, value: valueOf(`new${i}@`) })).join('\n');
+  for (const [words, input] of [[['put', 'users/0', valueOf('edited@')]], [['del', 'users/1']], [['import', '-'], rows]] as const) {
+    await assert.rejects(run(words, input), /"users\/" is an indexed space/);
+    await run([...words, '--invalidate-indexes'], input);
+    await assert.rejects(users.by.email.find('0@'), { kind: 'incomplete' });
+    await users.migrate();
+  }
+  await run(['put', 'other/key', 'value']);
+  await indexed(space, { version: 2, indexes: { ...indexes, length: { key: ({ email }) => email.length } } }).migrate();
+  await run(['index', 'rollback', 'users/']);
+  await users.set('last', { email: 'last@', tags: [] });
+  assert.deepEqual(await users.verify(), { records: 240, missing: 0, stale: 0, errors: [] });
 });

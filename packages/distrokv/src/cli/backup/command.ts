@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { globalsOf } from '../client/commands.ts';
 import type { Globals } from '../client/globals.ts';
 import type { Host } from '../host.ts';
+import { INVALIDATE_INDEXES } from '../indexes/flag.ts';
 import { addMemberOptions } from '../snapshot/command.ts';
 import type { BackupRestoreFlags } from './restore.ts';
 
@@ -106,6 +107,7 @@ function addKeyCommands(parent: Command, host: Host): void {
   add('get', 'print a key, or all keys with a prefix, from a backup', 'runBackupGet').configureHelp({ showGlobalOptions: false });
   add('put', 'copy a key, or all keys with a prefix, from a backup into the running cluster', 'runBackupPut')
     .option('--drop-leases', 'write keys whose leases have expired as permanent keys instead of skipping them')
+    .option(...INVALIDATE_INDEXES)
     .configureHelp({ showGlobalOptions: true });
 }
 

@@ -1,19 +1,21 @@
 // Implements `backup get` and `backup put`, which recover a key or a prefix from a backup. Both first rebuild the
 // entire store in a temporary directory.
 import { EMPTY, equalBytes, hex } from '@distrokv/base';
-import { type Client, etcdserverpb as pb, keyRange, type mvccpb } from '@distrokv/client';
+import { etcdserverpb as pb, keyRange, type mvccpb } from '@distrokv/client';
 import { type Pair, type Space, bytes as rawBytes, storeOn } from '@distrokv/kv';
-import { groupOfKey } from '@distrokv/proto';
+import { groupOfKey, nameInDefinitionKey } from '@distrokv/proto';
 import { forEachStorePage, readStoreRange } from '@distrokv/server';
 import { textToBytes } from '../byte-text.ts';
-import { type Globals, withClient } from '../client/globals.ts';
+import type { Globals } from '../client/globals.ts';
 import { sorterByRevision } from '../mirror/mirror-order.ts';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
+import type { IndexFlags } from '../indexes/flag.ts';
+import { type IndexGate, withGate } from '../indexes/index-gate.ts';
 import { loadFormat } from '../output/format.ts';
 import { type PointFlags, type Source, parseRestorePoint, openSource, planFor, withRebuiltStore } from './source.ts';
 
-export interface KeyFlags extends PointFlags {
+export interface KeyFlags extends PointFlags, IndexFlags {
   readonly prefix?: true;
   readonly dropLeases?: true;
 }
@@ -45,9 +47,9 @@ export async function runBackupGet(host: Host, globals: Globals, args: KeyArgume
  */
 export async function runBackupPut(host: Host, globals: Globals, args: KeyArguments, flags: KeyFlags): Promise<void> {
   const counts = await withStore(host, args, flags, ({ env }, directory, timeMs) =>
-    withClient(globals, 'simple', async (client) => {
+    withGate(host, globals, flags, async (client, _format, gate) => {
       await using store = storeOn(client, { env, close: async () => undefined });
-      await using writer = new KeyWriter(client, store.space(EMPTY, rawBytes, rawBytes), flags.dropLeases === true);
+      await using writer = new KeyWriter(gate, store.space(EMPTY, rawBytes, rawBytes), flags.dropLeases === true);
       const range = keyRange(textToBytes(args.key), flags);
       await forEachStorePage(env, directory, range, (kvs, expiresAtMs) => writer.write(kvs, expiresAtMs), timeMs);
       await writer.finish();
@@ -72,7 +74,7 @@ export async function runBackupPut(host: Host, globals: Globals, args: KeyArgume
  */
 class KeyWriter implements AsyncDisposable {
   readonly counts = { keys: 0, written: 0, leaseEnded: 0, leaseDropped: 0 };
-  readonly #client: Client;
+  readonly #gate: IndexGate;
   /** Writes the keys that have an expiry of their own. */
   readonly #expiring: Space<Uint8Array, Uint8Array>;
   readonly #dropsLeases: boolean;
@@ -81,10 +83,12 @@ class KeyWriter implements AsyncDisposable {
    * an encoded PutRequest.
    */
   readonly #ordered = sorterByRevision();
+  /** The definitions of indexed spaces come last, because a server refuses the records that follow one. */
+  readonly #definitions: { readonly name: Uint8Array; readonly request: pb.PutRequest }[] = [];
 
-  constructor(client: Client, expiring: Space<Uint8Array, Uint8Array>, dropsLeases: boolean) {
+  constructor(gate: IndexGate, expiring: Space<Uint8Array, Uint8Array>, dropsLeases: boolean) {
     this.#expiring = expiring;
-    this.#client = client;
+    this.#gate = gate;
     this.#dropsLeases = dropsLeases;
   }
 
@@ -92,7 +96,7 @@ class KeyWriter implements AsyncDisposable {
     for (let from = 0; from < kvs.length;) {
       let to = from + 1;
       let bytes = sizeOf(kvs[from]);
-      while (to < kvs.length && to - from < TXN_LIMITS.operations && bytes + sizeOf(kvs[to]) <= TXN_LIMITS.bytes)
+      while (to < kvs.length && to - from < this.#gate.roomOf(TXN_LIMITS.operations) && bytes + sizeOf(kvs[to]) <= TXN_LIMITS.bytes)
         bytes += sizeOf(kvs[to++]);
       await this.#writeBatch(kvs.slice(from, to), expiresAtMs);
       from = to;
@@ -106,7 +110,12 @@ class KeyWriter implements AsyncDisposable {
   async finish(): Promise<void> {
     for (const { value: encoded } of this.#ordered.sorted()) {
       const { key, value, lease } = pb.PutRequest.decode(encoded);
-      await this.#client.put(key, value, { lease });
+      await this.#gate.client.put(key, value, { lease });
+      this.counts.written++;
+    }
+    for (const { name, request } of this.#definitions) {
+      if (!(await this.#gate.putDefinition(name, request.value)))
+        await this.#gate.client.put(request.key, request.value, { lease: request.lease });
       this.counts.written++;
     }
   }
@@ -116,7 +125,7 @@ class KeyWriter implements AsyncDisposable {
   }
 
   async #writeBatch(kvs: readonly mvccpb.KeyValue[], expiresAtMs: ExpiryLookup): Promise<void> {
-    const client = this.#client;
+    const client = this.#gate.client;
     const reads = kvs.map(({ key }): pb.RequestOp => ({ request: { case: 'requestRange', value: pb.RangeRequest.create({ key }) } }));
     const { responses } = await client.txn({ success: reads });
     const current = new Map(
@@ -143,7 +152,9 @@ class KeyWriter implements AsyncDisposable {
       else if (existing === undefined && (lease !== 0n || groupOfKey(key) !== undefined))
         await this.#ordered.add(key, createRevision, pb.PutRequest.encode(request));
       else if (existing?.lease !== lease || !equalBytes(existing.value, value)) {
-        puts.push({ request: { case: 'requestPut', value: request } });
+        const name = nameInDefinitionKey(key);
+        if (name === undefined) puts.push({ request: { case: 'requestPut', value: request } });
+        else this.#definitions.push({ name, request: { ...request, key: Uint8Array.from(key), value: Uint8Array.from(value) } });
         if (hasExpired) this.counts.leaseDropped++;
       }
     }

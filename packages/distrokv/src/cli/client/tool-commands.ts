@@ -1,6 +1,7 @@
 // Defines the `check`, `make-mirror`, `mirror`, `upgrade`, `du` and `top` commands. Handlers are imported on demand.
 import type { Command } from 'commander';
 import type { Host } from '../host.ts';
+import { INVALIDATE_INDEXES } from '../indexes/flag.ts';
 import type { CheckFlags } from '../check/check.ts';
 import type { MirrorFlags } from '../mirror/mirror.ts';
 import type { MirrorFromFlags } from '../mirror/mirror-from.ts';
@@ -127,7 +128,8 @@ function addMakeMirror(program: Command, host: Host): void {
     .option('--dest-prefix <text>', 'replace --prefix with this prefix at the destination (default: keep it)')
     .option('--no-dest-prefix', 'strip --prefix from the keys at the destination')
     .option('--rev <n>', 'skip the initial copy, and replicate changes from this revision on (default: 0, copy all keys)')
-    .option('--max-txn-ops <n>', 'maximum number of operations per transaction (default: 128)');
+    .option('--max-txn-ops <n>', 'maximum number of operations per transaction (default: 128)')
+    .option(...INVALIDATE_INDEXES);
   addRemoteClusterOptions(mirror, 'dest');
   mirror.addHelpText(
     'after',

@@ -33,7 +33,8 @@ async function closedStore(name: string): Promise<string> {
 const levelOf = (path: string): string => fs.readFileSync(join(path, 'VERSION'), 'utf8');
 
 /** A command line for each command that has the flag, in an order in which they succeed. */
-const LINES = `put b 2; get b; del b; increment n; txn; export; import -; du; status; status --memory; endpoint status --cluster;
+const LINES =
+  `put b 2; get b; del b; increment n; txn; export; import -; index list; du; status; status --memory; endpoint status --cluster;
   endpoint health; endpoint hashkv; lease grant 60; lease list; lease timetolive LEASE; lease keep-alive LEASE --once; lease revoke LEASE;
   lock name true; alarm list; alarm disarm; compaction; snapshot save FILE; user add root:secret; user get root; user list; role add root;
   role add r; role get r; role list; role grant-permission r read a; role revoke-permission r a; user add u:secret; user grant-role u r;
@@ -41,7 +42,7 @@ const LINES = `put b 2; get b; del b; increment n; txn; export; import -; du; st
   user delete u; role delete r; quota set q/ --keys 5; quota list; quota remove q/; user grant-role root root; auth enable; auth status;
   tenant add team --no-password; tenant list; tenant remove team; get a; auth disable`.split(/;\s+/);
 /** These need more than a store, or run until they are stopped. */
-const OTHERS = ['watch', 'elect', 'backup put', 'dashboard', 'queue'];
+const OTHERS = ['watch', 'elect', 'backup put', 'dashboard', 'queue', 'index rollback'];
 
 test('the lines of this file cover every command that has the flag', () => {
   const names = (command: Command, name: string): string[] =>

@@ -3,6 +3,8 @@ import type { KeySelection, Sort } from '@distrokv/client';
 import { textToBytes } from '../byte-text.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
+import type { IndexFlags } from '../indexes/flag.ts';
+import { withGate } from '../indexes/index-gate.ts';
 import { parseGoInteger } from '../integer.ts';
 import { type Globals, withClient } from '../client/globals.ts';
 import { parseTtl, putWithTtl } from './key-changes.ts';
@@ -11,7 +13,7 @@ import { parseLeaseId } from './lease-id.ts';
 /** No server accepts a larger value, however its request limit is configured. */
 const maxValueBytes = 512 * 1024 * 1024;
 
-export interface PutFlags {
+export interface PutFlags extends IndexFlags {
   readonly prevKv?: true;
   /** A hexadecimal lease ID. */
   readonly lease?: string;
@@ -26,7 +28,7 @@ export async function runPut(host: Host, globals: Globals, key: string, value: s
   const bytes = ignoreValue ? new Uint8Array(0) : value === undefined || value === '-' ? await readValue(host, value) : textToBytes(value);
   const lease = parseLeaseId(flags.lease ?? '0');
   const ttlMs = flags.ttl === undefined ? undefined : parseTtl(flags.ttl);
-  await withClient(globals, 'simple', async (client, format) => {
+  await withGate(host, globals, flags, async (client, format) => {
     const response =
       ttlMs === undefined
         ? client.put(textToBytes(key), bytes, { prevKv, lease, ignoreValue, ignoreLease })
@@ -112,7 +114,7 @@ function sortOptions({ order, sortBy }: GetFlags): { readonly sort?: Sort } {
   return { sort: { by, descending: direction === 'DESCEND' } };
 }
 
-export interface DeleteFlags {
+export interface DeleteFlags extends IndexFlags {
   readonly prefix?: true;
   readonly fromKey?: true;
   readonly prevKv?: true;
@@ -126,7 +128,7 @@ export async function runDelete(
   flags: DeleteFlags,
 ): Promise<void> {
   const options = { ...keySelection('del', rangeEnd, flags), prevKv: flags.prevKv ?? false };
-  await withClient(globals, 'simple', async (client, format) => {
+  await withGate(host, globals, flags, async (client, format) => {
     host.stdout.write(format.delete(await client.delete(textToBytes(key), options)));
   });
 }

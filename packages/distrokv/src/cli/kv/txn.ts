@@ -4,19 +4,21 @@ import { type etcdserverpb, etcdserverpb as pb, keyRange } from '@distrokv/clien
 import { textToBytes } from '../byte-text.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
-import { type Globals, withClient } from '../client/globals.ts';
+import type { IndexFlags } from '../indexes/flag.ts';
+import { withGate } from '../indexes/index-gate.ts';
+import type { Globals } from '../client/globals.ts';
 import { keySelection } from './kv.ts';
 import { parseLeaseId } from './lease-id.ts';
 import { quote, splitWords, trimWhitespace, unescape } from './split-words.ts';
 
-export async function runTxn(host: Host, globals: Globals, flags: { interactive?: true }): Promise<void> {
+export async function runTxn(host: Host, globals: Globals, flags: { interactive?: true } & IndexFlags): Promise<void> {
   const groups = await readGroups(host, flags.interactive ?? (host.stdin.isTerminal && host.stdout.isTerminal));
   const request = {
     compare: groups[0].map(parseCompare),
     success: groups[1].map(parseOperation),
     failure: groups[2].map(parseOperation),
   };
-  await withClient(globals, 'simple', async (client, format) => host.stdout.write(format.txn(await client.txn(request))));
+  await withGate(host, globals, flags, async (client, format) => host.stdout.write(format.txn(await client.txn(request))));
 }
 
 const prompts = ['compares:', 'success requests (get, put, del):', 'failure requests (get, put, del):'] as const;

@@ -15,7 +15,7 @@ import {
 } from '@distrokv/client';
 import type { EtcdSource, EtcdStatus } from '@distrokv/server';
 import { CommandError } from '../errors.ts';
-import { hasKeysService } from '../mirror/mirror-expiries.ts';
+import { hasKeysService } from '../indexes/index-gate.ts';
 import { EtcdMembers, FenceError, type ReachedMember } from './etcd-members.ts';
 
 /**

@@ -1,8 +1,9 @@
 // Copies the expiry of keys that have one of their own, for `mirror --switch`. Like leases, expiries are copied only at
 // the cutover: a touch creates no revision, so a mirror that follows the source cannot see it.
 import { EMPTY } from '@distrokv/base';
-import { type Client, ClientError, KEY_EXPIRY_LEASE, keyspb } from '@distrokv/client';
+import { type Client, KEY_EXPIRY_LEASE, keyspb } from '@distrokv/client';
 import { bytes, connect } from '@distrokv/kv';
+import { hasKeysService } from '../indexes/index-gate.ts';
 import { pairsWithPrefix } from './mirror-pages.ts';
 
 const KEYS_PER_BATCH = 1000;
@@ -25,15 +26,4 @@ export async function copyExpiries(source: Client, target: Client, revision: num
   ))
     if (lease === KEY_EXPIRY_LEASE && batch.push(key) === KEYS_PER_BATCH) await copy(batch.splice(0));
   await copy(batch);
-}
-
-/** Tells DistroKV from etcd. */
-export async function hasKeysService(client: Client): Promise<boolean> {
-  try {
-    await client.expiries([]);
-    return true;
-  } catch (error) {
-    if (error instanceof ClientError && error.status === 'unimplemented') return false;
-    throw error;
-  }
 }

@@ -10,6 +10,7 @@ import { EMPTY, compareBytes, equalBytes, fromUtf8 } from '@distrokv/base';
 import { type Client, ClientError, type ClientOptions, createClient, type mvccpb, raiseRevision } from '@distrokv/client';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
+import { IndexGate } from '../indexes/index-gate.ts';
 import { type Globals, readConnection } from '../client/globals.ts';
 import { isMirrorKey, MirrorFence } from './mirror-fence.ts';
 import { OrderedKeys, isOrdered } from './mirror-order.ts';
@@ -34,7 +35,8 @@ export async function runMirrorFrom(host: Host, globals: Globals, flags: MirrorF
   const signal = stopSignal(host);
   await using source = createClient(await readConnection(remoteGlobals(host, globals, flags.from, flags, 'from')));
   const targetOptions = await readConnection(globals);
-  await using target = createClient(targetOptions);
+  await using targetClient = createClient(targetOptions);
+  const target = new IndexGate(host, targetClient, { copiesIndexes: () => true }).client;
   const { header } = await firstRemoteRequest(source.get('foo', { limit: 1 }), 'from');
   await checkOrigin(target, String(header?.clusterId ?? 0n));
   await using fence = new MirrorFence(target, signal);

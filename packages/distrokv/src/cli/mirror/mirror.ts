@@ -4,10 +4,13 @@ import { EMPTY, compareBytes, concatBytes, utf8 } from '@distrokv/base';
 import { type Client, ClientError, classifyFailure, createClient, type etcdserverpb, mvccpb } from '@distrokv/client';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
+import type { IndexFlags } from '../indexes/flag.ts';
+import { IndexGate } from '../indexes/index-gate.ts';
 import { formatError } from '../client/error-advice.ts';
 import { type Globals, parseLogin, readConnection } from '../client/globals.ts';
 import { retryRequest } from '../client/retry.ts';
 import { integerFlag } from '../kv/kv.ts';
+import { MirroredIndexes } from './mirror-indexes.ts';
 import { MirrorFence } from './mirror-fence.ts';
 import { OrderedKeys, isLeased, isOrdered } from './mirror-order.ts';
 import { pairsWithPrefix } from './mirror-pages.ts';
@@ -20,7 +23,7 @@ type Side = 'dest' | 'from';
 type Setting = 'Cacert' | 'Cert' | 'Key' | 'User' | 'Password' | 'InsecureTransport';
 export type RemoteFlags = { readonly [Name in `${Side}${Setting}`]?: string };
 
-export interface MirrorFlags extends RemoteFlags {
+export interface MirrorFlags extends RemoteFlags, IndexFlags {
   readonly prefix?: string;
   /** False with `--no-dest-prefix`. */
   readonly destPrefix?: string | false;
@@ -43,15 +46,20 @@ export async function runMirror(host: Host, globals: Globals, destination: strin
   const latest = (await source.get(prefix.length > 0 ? prefix : 'foo', { limit: 1 })).header?.revision ?? 0;
   await firstRemoteRequest(target.status(target.endpoints[0] ?? destination), 'dest');
   const newPrefix = flags.destPrefix === false ? EMPTY : utf8(flags.destPrefix || (flags.prefix ?? ''));
-  await using fence = new MirrorFence(target, signal);
+  const indexes = new MirroredIndexes(source, prefix, newPrefix);
+  const gate = new IndexGate(host, target, { ...flags, copiesIndexes: (name) => indexes.has(name) });
+  await using fence = new MirrorFence(gate.client, signal);
   if (compareBytes(newPrefix.subarray(0, prefix.length), prefix) === 0 && (await fence.isSameCluster(source)))
     throw usage(
       'the source and the destination are the same cluster: to copy keys within a cluster, use --prefix with a different --dest-prefix',
     );
-  const mirror = new Mirror(host, source, signal, {
+  const mirror: Mirror = new Mirror(host, source, signal, {
     prefix,
     newPrefix,
-    writer: new MirrorWriter((operations) => mirror.retry(() => fence.write(operations)), maxOperations),
+    writer: new MirrorWriter((operations) => {
+      indexes.note(operations);
+      return mirror.retry(() => fence.write(operations));
+    }, gate.roomOf(maxOperations)),
   });
   const report = setInterval(() => host.stdout.write(`${mirror.written}\n`), REPORT_INTERVAL_MS);
   try {

@@ -1,6 +1,7 @@
 // Defines the `export` and `import` commands. Handlers are imported on demand.
 import type { Command } from 'commander';
 import type { Host } from '../host.ts';
+import { INVALIDATE_INDEXES } from '../indexes/flag.ts';
 import type { ExportFlags } from './export.ts';
 import type { ImportFlags } from './import.ts';
 
@@ -20,7 +21,8 @@ export function addTransferCommands(program: Command, host: Host): void {
     .description('write the keys of a JSON Lines, JSON or CSV file, after checking all of it')
     .argument('<file>', 'file from "distrokv export" or the dashboard, or "-" for standard input')
     .option('--dry-run', 'only check the file')
-    .option('--encoding <name>', 'encoding of a file without a byte order mark, such as windows-1252 (default: utf-8)');
+    .option('--encoding <name>', 'encoding of a file without a byte order mark, such as windows-1252 (default: utf-8)')
+    .option(...INVALIDATE_INDEXES);
   importing.action(async (file: string, flags: ImportFlags) => {
     const [{ runImport }, { readGlobals }] = await Promise.all([import('./import.ts'), import('../client/globals.ts')]);
     await runImport(host, readGlobals(importing, host), file, flags);

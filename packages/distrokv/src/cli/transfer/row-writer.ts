@@ -1,9 +1,11 @@
 // Writes imported rows in batches, one batch at a time, so that the last row with a key wins, and the jobs of a group keep
-// the order of their rows.
-import { type Client, classifyFailure } from '@distrokv/client';
+// the order of their rows. The definitions of indexed spaces come last, because a server refuses the records that follow one.
+import { hex } from '@distrokv/base';
+import { classifyFailure } from '@distrokv/client';
 import { KvError, type Pair, type Space, bytes, connect } from '@distrokv/kv';
-import { BatchedGroups, groupOfKey } from '@distrokv/proto';
+import { BatchedGroups, groupOfKey, nameInDefinitionKey } from '@distrokv/proto';
 import { retryRequest } from '../client/retry.ts';
+import type { IndexGate } from '../indexes/index-gate.ts';
 import { LineError, type Row } from './row.ts';
 
 /** etcd's default limit on the operations of a transaction. */
@@ -39,6 +41,8 @@ export class RowWriter {
   /** The number of rows that were skipped because their absolute expiry has passed. */
   expired = 0;
   readonly #space: Space<Uint8Array, Uint8Array>;
+  readonly #gate: IndexGate;
+  readonly #definitions = new Map<string, Row & { readonly name: Uint8Array }>();
   #batch: Pair<Uint8Array, Uint8Array>[] = [];
   #batchBytes = 0;
   readonly #groups = new BatchedGroups();
@@ -47,11 +51,16 @@ export class RowWriter {
 
   /**
    * The server's size limit is unknown, so a large `largest`, the largest row of the import, is written ahead of its
-   * turn, unless it is the job of a group. Throws LineError if the server rejects it.
+   * turn, unless it is the job of a group or a definition. Throws LineError if the server rejects it.
    */
-  static async create(client: Client, largest: (Row & { readonly line: number }) | undefined): Promise<RowWriter> {
-    const writer = new RowWriter((await connect(client)).space(new Uint8Array(0), bytes, bytes));
-    if (largest === undefined || sizeOf(largest) < ALWAYS_ACCEPTED_BYTES || groupOfKey(largest.key) !== undefined) return writer;
+  static async create(gate: IndexGate, largest: (Row & { readonly line: number }) | undefined): Promise<RowWriter> {
+    const writer = new RowWriter(gate, (await connect(gate.client)).space(new Uint8Array(0), bytes, bytes));
+    if (
+      largest === undefined ||
+      sizeOf(largest) < ALWAYS_ACCEPTED_BYTES ||
+      (groupOfKey(largest.key) ?? nameInDefinitionKey(largest.key)) !== undefined
+    )
+      return writer;
     await writer.#write([[largest.key, largest.value, { ttl: largest.ttl }]]).catch((error: unknown) => {
       throw error instanceof KvError && error.code === 'too-large' ? new LineError(largest.line, error.message) : error;
     });
@@ -59,14 +68,17 @@ export class RowWriter {
     return writer;
   }
 
-  private constructor(space: Space<Uint8Array, Uint8Array>) {
+  private constructor(gate: IndexGate, space: Space<Uint8Array, Uint8Array>) {
+    this.#gate = gate;
     this.#space = space;
   }
 
   async add(row: Row): Promise<void> {
     const { key, value, ttl } = row;
     if (hasExpired(row)) return void this.expired++;
-    const isFull = this.#batch.length === BATCH_ROWS || this.#batchBytes + sizeOf(row) > BATCH_BYTES;
+    const name = nameInDefinitionKey(key);
+    if (name !== undefined) return void this.#definitions.set(hex(name), { ...row, name });
+    const isFull = this.#batch.length === this.#gate.roomOf(BATCH_ROWS) || this.#batchBytes + sizeOf(row) > BATCH_BYTES;
     if (isFull || this.#groups.wouldOvertake(key)) await this.#flush();
     this.#groups.add(key);
     this.#batch.push([key, value, { ttl }]);
@@ -76,6 +88,9 @@ export class RowWriter {
   async finish(): Promise<void> {
     await this.#flush();
     await this.#writing;
+    for (const { name, key, value, ttl } of this.#definitions.values())
+      if (await this.#gate.putDefinition(name, value)) this.written++;
+      else await this.#write([[key, value, { ttl }]]);
   }
 
   async #flush(): Promise<void> {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { type Store, bytes, connect, createClient, indexed, open } from '../../index.ts';
+import { type Store, bytes, connect, createClient, open } from '../../index.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { type RealServer, startRealServer } from '../../test-support/real-server.ts';
 import { groupedKey, runGroup, sendInOrder } from '../../test-support/skewed-group.ts';
@@ -63,12 +63,6 @@ describe('export and import', () => {
     await client.delete('q/', { prefix: true });
     assert.equal((await run(['import', '-'], out)).out, 'Imported 5 keys\n');
     assert.equal(await runGroup(client), 'cdaeb');
-  });
-
-  test('an export of an indexed space warns that it leaves out the indexes', { timeout }, async () => {
-    await indexed(kv.space('indexed/', bytes), { version: 1, indexes: {} }).migrate();
-    assert.match((await run(['export', 'indexed/'])).err, /^Warning: the indexes of indexed\/ are not in the export; .* verify/m);
-    assert.equal((await run(['export', 'indexed'])).err, 'Exported 1 key\n');
   });
 
   test('a bad or oversized line stops an import before anything is written', { timeout }, async () => {

@@ -1,0 +1,224 @@
+// Decides what happens to a command's write into an indexed space (proto/src/recipes/index-guard.ts).
+//
+// DistroKV refuses such a write by itself. On etcd, the gate reads the definitions first, and refuses in the server's place. With
+// `--invalidate-indexes`, it marks the indexes as invalid in the write's own transaction.
+import { equalBytes, hex, quote, utf8 } from '@distrokv/base';
+import { type Client, ClientError, etcdserverpb as pb, keyRange, type keyspb, type mvccpb } from '@distrokv/client';
+import { bypassAdvice, bypassedByWrite, definitionKeyOf, isGuarding, recordsPrefixOf } from '@distrokv/proto';
+import { type Globals, withClient } from '../client/globals.ts';
+import { CommandError } from '../errors.ts';
+import type { Host } from '../host.ts';
+import type { Format } from '../output/formatter.ts';
+import type { IndexFlags } from './flag.ts';
+
+/** The default limit on the operations of a transaction, in both etcd and DistroKV. */
+const MAX_OPERATIONS = 128;
+
+export interface GateOptions extends IndexFlags {
+  /** Returns whether the command copies the definition and the entries of the space `NAME/` together with its records. */
+  readonly copiesIndexes?: (name: Uint8Array) => boolean | Promise<boolean>;
+}
+
+interface Definition extends mvccpb.KeyValue {
+  readonly name: Uint8Array;
+}
+
+/** A call of the client, and how to make it as a transaction, whose response is an `O`. */
+interface Write<R, O extends pb.TxnResponse> {
+  readonly txn: pb.TxnRequest;
+  readonly changes?: readonly keyspb.KeyChange[];
+  readonly sendAsItIs: () => Promise<R>;
+  readonly send: (txn: pb.TxnRequest) => Promise<O>;
+  readonly resultOf: (response: O) => R;
+}
+
+/** Like `withClient`, for a command that writes keys. */
+export function withGate<T>(
+  host: Host,
+  globals: Globals,
+  flags: IndexFlags,
+  work: (client: Client, format: Format, gate: IndexGate) => Promise<T>,
+): Promise<T> {
+  return withClient(globals, 'simple', (client, format) => {
+    const gate = new IndexGate(host, client, flags);
+    return work(gate.client, format, gate);
+  });
+}
+
+export class IndexGate {
+  /** Its writes pass the gate, and throw CommandError if that refuses them. */
+  readonly client: Client;
+  readonly #host: Host;
+  readonly #plain: Client;
+  readonly #options: GateOptions;
+  /** Whether writes are sent without reading definitions. It is undefined until the first write to a folder. */
+  #leavesToServer: boolean | undefined;
+  /** The names, in hexadecimal, whose definitions the user may not read. */
+  readonly #denied = new Set<string>();
+  readonly #reported = new Set<string>();
+
+  constructor(host: Host, plain: Client, options: GateOptions) {
+    this.#host = host;
+    this.#plain = plain;
+    this.#options = options;
+    if (options.invalidateIndexes) this.#leavesToServer = false;
+    const single = <R>(request: pb.RequestOp['request'], sendAsItIs: () => Promise<R>): Promise<R> =>
+      this.#write({
+        txn: pb.TxnRequest.create({ success: [{ request }] }),
+        sendAsItIs,
+        send: (txn) => plain.txn(txn),
+        resultOf: ({ header, responses }) => ({ ...responses[0]?.response?.value, header }) as R,
+      });
+    const bytesOf = (from: Parameters<Client['put']>[0]): Uint8Array => (typeof from === 'string' ? utf8(from) : from);
+    const resultOf = <R>(response: R): R => response;
+    this.client = {
+      ...plain,
+      put(key, value, call = {}) {
+        const request = pb.PutRequest.create({ ...call, key: bytesOf(key), value: bytesOf(value) } as Partial<pb.PutRequest>);
+        return single({ case: 'requestPut', value: request }, () => plain.put(key, value, call));
+      },
+      delete(key, call = {}) {
+        const request = pb.DeleteRangeRequest.create({ ...keyRange(key, call), prevKv: call.prevKv ?? false });
+        return single({ case: 'requestDeleteRange', value: request }, () => plain.delete(key, call));
+      },
+      txn: (fields, call) =>
+        this.#write({
+          txn: pb.TxnRequest.create(fields),
+          sendAsItIs: () => plain.txn(fields, call),
+          send: (txn) => plain.txn(txn, call),
+          resultOf,
+        }),
+      write: (request, call) =>
+        this.#write({
+          txn: request.txn ?? pb.TxnRequest.create(),
+          changes: request.changes ?? [],
+          sendAsItIs: () => plain.write(request, call),
+          send: (txn) => plain.write({ ...request, txn }, call),
+          resultOf,
+        }),
+    };
+  }
+
+  /** Returns how many of `limit` operations a batch may use, because an invalidation needs some of its own. */
+  roomOf(limit: number): number {
+    return this.#options.invalidateIndexes ? Math.ceil(limit / 2) : limit;
+  }
+
+  /**
+   * Stores a definition from a file or a backup, after the other keys of its space. Nothing proves that the copied entries match the
+   * records here, so its indexes become invalid. Returns false, without writing, if the key does not hold a definition.
+   */
+  async putDefinition(name: Uint8Array, definition: Uint8Array): Promise<boolean> {
+    const { invalidation } = await import('@distrokv/kv');
+    const success = invalidation(name, definition, { deletesEntries: true });
+    if (success === undefined) return false;
+    if (this.#options.invalidateIndexes) await this.#plain.txn({ compare: [mentioning(definitionKeyOf(name))], success });
+    else await this.client.txn({ success });
+    if (isGuarding(definition)) this.#report(name);
+    return true;
+  }
+
+  async #write<R, O extends pb.TxnResponse>(write: Write<R, O>): Promise<R> {
+    const names = possibleNames(write);
+    if (names.length === 0) return write.sendAsItIs();
+    if ((this.#leavesToServer ??= await hasKeysService(this.#plain))) {
+      try {
+        return await write.sendAsItIs();
+      } catch (error) {
+        if (this.#options.copiesIndexes === undefined || !isRefusedByGuard(error)) throw error;
+        this.#leavesToServer = false;
+      }
+    }
+    for (;;) {
+      const [copied, bypassed]: [Definition[], Definition[]] = [[], []];
+      for (const definition of await this.#read(names))
+        ((await this.#options.copiesIndexes?.(definition.name)) === true ? copied : bypassed).push(definition);
+      if (copied.length + bypassed.length === 0) return write.sendAsItIs();
+      const txn = { ...write.txn, compare: [...write.txn.compare, ...copied.map(({ key }) => mentioning(key))] };
+      const response = await (bypassed.length === 0 ? write.send(txn) : this.#invalidating(bypassed, txn, write.send));
+      if (response !== undefined) return write.resultOf(response);
+    }
+  }
+
+  /** Returns undefined, with nothing written, if one of the definitions has changed. */
+  async #invalidating<O extends pb.TxnResponse>(
+    definitions: readonly Definition[],
+    txn: pb.TxnRequest,
+    send: (txn: pb.TxnRequest) => Promise<O>,
+  ): Promise<O | undefined> {
+    const prefix = quote(recordsPrefixOf((definitions[0] as Definition).name));
+    if (!this.#options.invalidateIndexes) throw new CommandError('failed', `write bypasses an index: ${bypassAdvice(prefix)}`);
+    const { invalidation } = await import('@distrokv/kv');
+    const marks = definitions.flatMap(({ name, value }) => invalidation(name, value, { deletesEntries: false }) ?? []);
+    const response = await send({
+      compare: definitions.map(({ key, modRevision: value }) =>
+        pb.Compare.create({ key, target: pb.CompareTarget.MOD, targetUnion: { case: 'modRevision', value } }),
+      ),
+      success: [{ request: { case: 'requestTxn', value: txn } }, ...marks],
+      failure: [],
+    });
+    const nested = response.responses[0]?.response;
+    if (nested?.case !== 'responseTxn') return undefined;
+    for (const { name } of definitions) this.#report(name);
+    return { ...response, succeeded: nested.value.succeeded, responses: nested.value.responses };
+  }
+
+  /** Returns the definitions that guard these names. A user may have access to a folder, and none to the keys beside it. */
+  async #read(names: readonly Uint8Array[]): Promise<Definition[]> {
+    const allowed = names.filter((name) => !this.#denied.has(hex(name)));
+    if (allowed.length === 0) return [];
+    if (allowed.length <= MAX_OPERATIONS) {
+      const keys = allowed.map(definitionKeyOf);
+      try {
+        const success = keys.map((key): pb.RequestOp => ({ request: { case: 'requestRange', value: pb.RangeRequest.create({ key }) } }));
+        const { responses } = await this.#plain.txn({ success }, { isReadOnly: true });
+        return responses
+          .flatMap(({ response }) => (response?.case === 'responseRange' ? response.value.kvs : []))
+          .filter(({ value }) => isGuarding(value))
+          .map((pair) => ({ ...pair, name: allowed[keys.findIndex((key) => equalBytes(key, pair.key))] as Uint8Array }));
+      } catch (error) {
+        const isDenied = error instanceof ClientError && error.status === 'permission-denied';
+        if (isDenied && allowed.length === 1) this.#denied.add(hex(allowed[0] as Uint8Array));
+        else if (!isDenied && (allowed.length === 1 || !/too many operations/.test(String(error)))) throw error;
+      }
+    }
+    const half = allowed.length >> 1;
+    return [...(await this.#read(allowed.slice(0, half))), ...(await this.#read(allowed.slice(half)))];
+  }
+
+  #report(name: Uint8Array): void {
+    if (this.#reported.has(hex(name))) return;
+    this.#reported.add(hex(name));
+    this.#host.stderr.write(`The indexes of ${quote(recordsPrefixOf(name))} are invalid until the application next calls migrate.\n`);
+  }
+}
+
+/** Tells DistroKV from etcd. */
+export async function hasKeysService(client: Client): Promise<boolean> {
+  try {
+    await client.expiries([]);
+    return true;
+  } catch (error) {
+    if (error instanceof ClientError && error.status === 'unimplemented') return false;
+    throw error;
+  }
+}
+
+/** Returns the names of the spaces that a write would bypass if each of them were indexed. */
+function possibleNames(request: Partial<keyspb.WriteRequest>): readonly Uint8Array[] {
+  const names = new Map<string, Uint8Array>();
+  return bypassedByWrite(request, (bytes, start, end) => {
+    const name = bytes.subarray(start, end);
+    return names.get(hex(name)) ?? (names.set(hex(name), name), name);
+  });
+}
+
+/** Returns a compare that always holds. */
+function mentioning(key: Uint8Array): pb.Compare {
+  const targetUnion = { case: 'version', value: -1 } as const;
+  return pb.Compare.create({ key, target: pb.CompareTarget.VERSION, result: pb.CompareResult.GREATER, targetUnion });
+}
+
+function isRefusedByGuard(error: unknown): boolean {
+  return error instanceof ClientError && error.message.includes('etcdserver: write bypasses an index');
+}
