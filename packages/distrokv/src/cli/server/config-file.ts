@@ -9,7 +9,7 @@ import { CommandError, usage } from '../errors.ts';
 import { parseGoInteger } from '../integer.ts';
 import { unsupportedFlags } from './etcd-flags.ts';
 import { findServerFlag, type ServerFlag } from './flags.ts';
-import { isProtection, isSwitch } from './protections.ts';
+import { isProtection, isSwitch, turnsOn } from './protections.ts';
 import { unknownSetting } from './unknown-setting.ts';
 import type { RawSetting } from './settings.ts';
 import { invisibleCharacterIn } from './invisible-character.ts';
@@ -91,7 +91,9 @@ function parseYaml(text: string, path: string): readonly RawSetting[] {
   if (!document || !root || (isScalar(root) && root.value === null)) return [];
   if (!isMap(root)) throw usage(`${path}: expected a YAML mapping of "key: value" lines`);
   keepScalarsAsWritten(document);
-  for (const pair of root.items) rejectUnknownSection(pair, `${path}:${lineOf(pair, lines)}`);
+  const aliases = new Set<string | undefined>();
+  visit(document, { Alias: (_, { source }) => void aliases.add(source) });
+  for (const pair of root.items) rejectUnknownSection(pair, aliases, `${path}:${lineOf(pair, lines)}`);
   const locations = new Map(root.items.map((pair) => [keyOf(pair), `${path}:${lineOf(pair, lines)}`]));
   return entriesOf(toPlain(document, path)).flatMap(([key, value]) => {
     const source = `${locations.get(key) ?? path}: ${key}`;
@@ -103,16 +105,18 @@ function parseYaml(text: string, path: string): readonly RawSetting[] {
   });
 }
 
-/** An unknown section is otherwise ignored, with the protections in it. One with an anchor is there to be merged elsewhere. */
-function rejectUnknownSection(pair: Pair<unknown, unknown>, location: string): void {
+/** An unknown section is otherwise ignored, with the protections in it. One that an alias names takes effect there. */
+function rejectUnknownSection(pair: Pair<unknown, unknown>, aliases: ReadonlySet<string | undefined>, location: string): void {
   const section = keyOf(pair);
-  if (!isMap(pair.value) || pair.value.anchor !== undefined || section === '<<' || sections.has(section) || kindOf(section)) return;
-  const lost = pair.value.items.map(keyOf).find((key) => {
-    const flag = findServerFlag(flagOf(section, key));
-    return flag !== undefined && isProtection(flag);
-  });
-  if (lost !== undefined)
-    throw usage(`${location}: ${section}: unknown section, so ${lost} would be ignored; correct its name, or move that setting out of it`);
+  if (!isMap(pair.value) || aliases.has(pair.value.anchor) || section === '<<' || sections.has(section) || kindOf(section)) return;
+  for (const entry of pair.value.items) {
+    const { flag: name, value } = valueOf(flagOf(section, keyOf(entry)), isScalar(entry.value) ? (entry.value.value ?? '') : 'a list', '');
+    const flag = findServerFlag(name);
+    if (flag !== undefined && isProtection(flag) && turnsOn(flag, value))
+      throw usage(
+        `${location}: ${section}: unknown section, so ${keyOf(entry)} would be ignored; correct its name, or move that setting out of it`,
+      );
+  }
 }
 
 /**

@@ -77,7 +77,7 @@ export function rejectLostProtections(
   }
 }
 
-function turnsOn({ kind, shownDefault }: ServerFlag, value: string): boolean {
+export function turnsOn({ kind, shownDefault }: ServerFlag, value: string): boolean {
   return value !== '' && value !== shownDefault && !(kind === 'boolean' && parseBoolean(value) === false);
 }
 

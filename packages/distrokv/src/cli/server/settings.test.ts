@@ -220,10 +220,14 @@ test('a misspelled or empty protection is an error', async () => {
 
 test('a protection in an unknown section is an error, unless the section is there to be merged', async () => {
   const flags = { 'config-file': 'f' };
-  for (const file of ['client-transport-securty:\n  client-cert-auth: true', 'auth:\n  root-password-file: /p', 'tls:\n  allowed-cn: a'])
+  for (const file of [
+    'client-transport-securty:\n  client-cert-auth: true',
+    'auth: &unused\n  root-password-file: /p',
+    'tls:\n  allowed-cn: a',
+  ])
     await assert.rejects(gather({ flags, file }), /: unknown section, so [\w-]+ would be ignored/);
   await gather({ flags, file: 'x-tls: &tls\n  client-cert-auth: true\npeer-transport-security: *tls' });
-  await gather({ flags, file: 'own:\n  name: a' });
+  await gather({ flags, file: 'own:\n  name: a\n  client-cert-auth: off\n  trusted-ca-file:' });
 });
 
 test('what deployments of etcd leave in the environment is no lost protection', async () => {
