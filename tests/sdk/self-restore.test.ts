@@ -3,8 +3,11 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from 'distrokv';
-import { Distrokv, outputOf, temporaryDirectory } from '../support/cluster.ts';
+import { createNodeEnv } from 'distrokv/lsm';
+import { DirectoryBackupTarget } from 'distrokv/server';
+import { Distrokv, freePorts, outputOf, temporaryDirectory } from '../support/cluster.ts';
 
 function hostOf(t: TestContext) {
   const path = temporaryDirectory();
@@ -33,6 +36,40 @@ test('the directory of an earlier run is refused, also once its timeline is gone
   assert.deepEqual(await run('third'), ['a', 'b', 'c']);
   assert.deepEqual(await run('fourth'), ['a', 'b', 'c']);
   assert.deepEqual(await run('second', undefined, { to: join(path, 'other'), restore: true }), ['a', 'b']);
+});
+
+test('the directory of an earlier run serves nobody, however slow the target is', async (t) => {
+  const { path, to, run } = hostOf(t);
+  await run('first', 'a');
+  await run('second', 'b');
+  const listen = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+  const wasServing: boolean[] = [];
+  class SlowTarget extends DirectoryBackupTarget {
+    override async directories() {
+      await sleep(3500);
+      wasServing.push(
+        await fetch(`${listen}/version`).then(
+          () => true,
+          () => false,
+        ),
+      );
+      return super.directories();
+    }
+  }
+  const backup = { to: new SlowTarget(createNodeEnv(), to), restore: true };
+  await assert.rejects(open(join(path, 'first'), { listen, backup }), { code: 'refused', message: /is out of date/ });
+  assert.deepEqual([...new Set(wasServing)], [false]);
+});
+
+test('a directory that a script has restored opens, although the old deployment has outlasted the script', async (t) => {
+  const { path, to, run } = hostOf(t);
+  await run('old', 'a');
+  const old = await open(join(path, 'old'), { backup: { to, restore: true } });
+  await run('new', 'migrated');
+  await old.set('overlap', '');
+  await old.close();
+  assert.deepEqual(await run('new', 'b'), ['a', 'b', 'migrated']);
+  assert.deepEqual(await run('next'), ['a', 'b', 'migrated']);
 });
 
 test('after an overlap with a run that did not restore itself, choosing a timeline lets the deployments go on', async (t) => {

@@ -8,7 +8,7 @@ import type { BackupSettings } from '../../common/backup-target.ts';
 import { ServerError } from '../../common/errors.ts';
 import { TIMELINE_ID, type TimelineRecord } from '../../data-dir/timeline-record.ts';
 import { Archive, callTimeoutMs } from './archive.ts';
-import { listBaseBackups } from './catalog.ts';
+import { listBaseBackups, listSuccessors } from './catalog.ts';
 import { NO_KEY } from './encryption-keys.ts';
 import { readKeyId } from './envelope.ts';
 import { unlessUnreadable } from './log-shipper.ts';
@@ -59,19 +59,20 @@ export async function checkTarget(archive: Archive, { id, origin }: TimelineReco
 }
 
 /**
- * For a store that restores itself: throws `RefusedTargetError` if a start on an empty disk would continue another run. This
+ * For a store that restores itself: throws `RefusedTargetError` if a start on an empty disk would continue a later run. This
  * store would serve an old state, issue lower fencing tokens, and then take the place of that run in the backup.
  */
 export async function checkIsLatestRun(archive: Archive, { id }: TimelineRecord, revision: number): Promise<void> {
   // The store has just been restored.
   if (id === undefined) return;
+  // A successor would have left a marker, or have pruned this timeline. That spares most starts from reading the others.
+  if ((await listSuccessors(archive, id)).length === 0 && (await keyOfHead(archive, id)) !== undefined) return;
   // Whatever makes a restore refuse leaves this store the best copy.
   const latestId = await chooseTimeline(archive, Infinity).catch((error: unknown) =>
     error instanceof ServerError ? id : Promise.reject(error),
   );
-  const latest = latestId === id ? undefined : await readTimeline(archive, latestId);
-  // A timeline that the target lacks has either been pruned, or has no base backup yet. A restore raises the revision.
-  if (latest && (latest.end.revision > revision || (await readTimeline(archive, id))))
+  // Each restore raises the revision.
+  if (latestId !== id && ((await readTimeline(archive, latestId))?.end.revision ?? 0) > revision)
     throw new RefusedTargetError(
       `this store is out of date, because a later run has restored it and has continued its backup in ${archive.title}: move the data directory aside to restore the latest state, or choose another --backup-to to go on with this one`,
     );

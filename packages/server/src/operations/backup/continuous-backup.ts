@@ -115,6 +115,19 @@ export class ContinuousBackup {
   }
 
   /**
+   * Throws `RefusedTargetError` if a store that restores itself is out of date, or must not use the target. It waits for as
+   * long as the target responds. Otherwise a later round repeats the check, and a refusal then stops the member.
+   */
+  async beforeServing(): Promise<void> {
+    try {
+      await this.#options.replica.linearize(true);
+      if (this.#options.settings.isTakeover !== true) await this.#checkTarget();
+    } catch (error) {
+      if (error instanceof RefusedTargetError) throw error;
+    }
+  }
+
+  /**
    * Called when a member is ready. A sole member takes a mark, without which a restore could not tell its first writes from
    * writes of the time when it was down. An embedded one also starts a round, because its process may exit before the first tick.
    */
@@ -280,6 +293,8 @@ export class ContinuousBackup {
     const onFailure = (error: unknown): void => {
       if (error instanceof DetachedError || this.#leaderState === undefined) return;
       if (error instanceof DamageError && error.part === 'raft' && store.members.length > 1) onFatal(error);
+      // Its disk is not expected to last, so it would lose every further write.
+      if (error instanceof RefusedTargetError && settings.restores === true) onFatal(error);
       const atMs = env.clock.monotonicMs();
       this.failures++;
       this.#failing.set(task, { error, atMs });
