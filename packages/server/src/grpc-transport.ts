@@ -58,6 +58,7 @@ function noPeerTransport({ onUnsent }: PeerOptions): PeerTransport {
     meet: reject,
     connectedSinceMs: () => undefined,
     sendSnapshot: reject,
+    erase: reject,
     promote: reject,
     renew: reject,
     listen: () => Promise.resolve(),

@@ -145,6 +145,8 @@ const table: { readonly [S in ClientService as S['typeName']]: Readonly<Record<k
     write: [[keyLoads.batches, keyLoads.expiry], keys.expiringKeys],
     expiries: [keyLoads.batches, keys.expiringKeys],
     raiseRevision: [denied, operators.migration],
+    purge: [denied, operators.purge],
+    continuePurge: [denied, operators.purge],
     openSession: [trivial, keys.sessions],
     closeSession: [trivial, keys.sessions],
     resolveWrite: [trivial, keys.sessions],

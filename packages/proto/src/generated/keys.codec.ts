@@ -8,6 +8,8 @@ import type {
   CloseSessionResponse,
   CompareScan,
   CompareScans,
+  ContinuePurgeRequest,
+  ContinuePurgeResponse,
   DueKey,
   ExpireCommand,
   ExpiriesRequest,
@@ -16,6 +18,7 @@ import type {
   KeyChangeResult,
   KeyExpiry,
   OpenSessionRequest,
+  PurgeRequest,
   WriteCommand,
   WriteId,
   WriteOutcome,
@@ -322,6 +325,66 @@ export function readOpenSessionRequest(r: Reader, end: number, _before: OpenSess
 }
 
 export function writeOpenSessionRequest(_w: Writer, _m: OpenSessionRequest): void {}
+
+export function createPurgeRequest(_fields: Partial<PurgeRequest>): PurgeRequest {
+  return {};
+}
+
+export function readPurgeRequest(r: Reader, end: number, _before: PurgeRequest): PurgeRequest {
+  while (r.at < end) r.unknown(r.tag(), []);
+  r.leave(end);
+  return {};
+}
+
+export function writePurgeRequest(_w: Writer, _m: PurgeRequest): void {}
+
+export function createContinuePurgeRequest(fields: Partial<ContinuePurgeRequest>): ContinuePurgeRequest {
+  return { revision: fields.revision ?? 0 };
+}
+
+export function readContinuePurgeRequest(r: Reader, end: number, before: ContinuePurgeRequest): ContinuePurgeRequest {
+  let { revision } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        revision = r.int64Number();
+        break;
+      default:
+        r.unknown(tag, [1]);
+    }
+  }
+  r.leave(end);
+  return { revision };
+}
+
+export function writeContinuePurgeRequest(w: Writer, m: ContinuePurgeRequest): void {
+  if (m.revision !== 0) w.int64Number(8, m.revision);
+}
+
+export function createContinuePurgeResponse(fields: Partial<ContinuePurgeResponse>): ContinuePurgeResponse {
+  return { done: fields.done ?? false };
+}
+
+export function readContinuePurgeResponse(r: Reader, end: number, before: ContinuePurgeResponse): ContinuePurgeResponse {
+  let { done } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        done = r.bool();
+        break;
+      default:
+        r.unknown(tag, [1]);
+    }
+  }
+  r.leave(end);
+  return { done };
+}
+
+export function writeContinuePurgeResponse(w: Writer, m: ContinuePurgeResponse): void {
+  if (m.done) w.bool(8, m.done);
+}
 
 export function createCloseSessionResponse(_fields: Partial<CloseSessionResponse>): CloseSessionResponse {
   return {};

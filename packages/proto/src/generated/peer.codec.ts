@@ -11,6 +11,8 @@ import type {
   CompareRequest,
   CompareResponse,
   Entry,
+  EraseRequest,
+  EraseResponse,
   Fitness,
   FitnessSurvey,
   Follower,
@@ -1113,6 +1115,62 @@ export function readJoinResponse(r: Reader, end: number, before: JoinResponse): 
 export function writeJoinResponse(w: Writer, m: JoinResponse): void {
   if (m.memberId !== 0n) w.int64(16, m.memberId);
   if (m.clusterId !== 0n) w.int64(8, m.clusterId);
+}
+
+export function createEraseRequest(fields: Partial<EraseRequest>): EraseRequest {
+  return { revision: fields.revision ?? 0, backupIndex: fields.backupIndex ?? 0 };
+}
+
+export function readEraseRequest(r: Reader, end: number, before: EraseRequest): EraseRequest {
+  let { revision, backupIndex } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        revision = r.int64Number();
+        break;
+      case 16:
+        backupIndex = r.uint64Number();
+        break;
+      default:
+        r.unknown(tag, [1, 2]);
+    }
+  }
+  r.leave(end);
+  return { revision, backupIndex };
+}
+
+export function writeEraseRequest(w: Writer, m: EraseRequest): void {
+  if (m.backupIndex !== 0) w.int64Number(16, m.backupIndex);
+  if (m.revision !== 0) w.int64Number(8, m.revision);
+}
+
+export function createEraseResponse(fields: Partial<EraseResponse>): EraseResponse {
+  return { done: fields.done ?? false, obstacle: fields.obstacle ?? '' };
+}
+
+export function readEraseResponse(r: Reader, end: number, before: EraseResponse): EraseResponse {
+  let { done, obstacle } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        done = r.bool();
+        break;
+      case 18:
+        obstacle = r.string();
+        break;
+      default:
+        r.unknown(tag, [1, 2]);
+    }
+  }
+  r.leave(end);
+  return { done, obstacle };
+}
+
+export function writeEraseResponse(w: Writer, m: EraseResponse): void {
+  if (m.obstacle !== '') w.string(18, m.obstacle);
+  if (m.done) w.bool(8, m.done);
 }
 
 export function createPromoteRequest(fields: Partial<PromoteRequest>): PromoteRequest {

@@ -520,6 +520,35 @@ export const JoinResponse: GeneratedType<JoinResponse> = messageType(
   { clusterId: 1, memberId: 2 },
 );
 
+/** With neither field, the member only checks that it can take part in a purge. */
+export interface EraseRequest {
+  /** The member removes the history before this revision from its files. */
+  readonly revision: number;
+  /** The member, which is the leader, ships the log up to this index to the backup, so that the caller can delete its own. */
+  readonly backupIndex: number;
+}
+export const EraseRequest: GeneratedType<EraseRequest> = messageType(
+  'distrokv.peer.EraseRequest',
+  codec.createEraseRequest,
+  codec.readEraseRequest,
+  codec.writeEraseRequest,
+  { revision: 1, backupIndex: 2 },
+);
+
+/** The response of `Peer.Erase`. */
+export interface EraseResponse {
+  readonly done: boolean;
+  /** Why the step has failed, if it has. */
+  readonly obstacle: string;
+}
+export const EraseResponse: GeneratedType<EraseResponse> = messageType(
+  'distrokv.peer.EraseResponse',
+  codec.createEraseResponse,
+  codec.readEraseResponse,
+  codec.writeEraseResponse,
+  { done: 1, obstacle: 2 },
+);
+
 /** The request of `Peer.Promote`. */
 export interface PromoteRequest {
   readonly memberId: bigint;
@@ -946,6 +975,8 @@ export const Peer: {
     readonly ping: Method<PingRequest, PingResponse, 'unary'>;
     /** Returns the member's status for the dashboard of another member. */
     readonly observe: Method<ObserveRequest, ObserveResponse, 'unary'>;
+    /** Starts a step of a purge unless it is under way, and returns at once. */
+    readonly erase: Method<EraseRequest, EraseResponse, 'unary'>;
     /**
      * Exchanges reports between two processes that run with automatic membership (--members-file). A process that
      * is not a member yet serves only this call.
@@ -970,6 +1001,7 @@ export const Peer: {
     compare: { path: '/distrokv.peer.Peer/Compare', kind: 'unary', request: CompareRequest, response: CompareResponse },
     ping: { path: '/distrokv.peer.Peer/Ping', kind: 'unary', request: PingRequest, response: PingResponse },
     observe: { path: '/distrokv.peer.Peer/Observe', kind: 'unary', request: ObserveRequest, response: ObserveResponse },
+    erase: { path: '/distrokv.peer.Peer/Erase', kind: 'unary', request: EraseRequest, response: EraseResponse },
     survey: { path: '/distrokv.peer.Peer/Survey', kind: 'unary', request: SurveyRequest, response: SurveyResponse },
     prove: { path: '/distrokv.peer.Peer/Prove', kind: 'bidi-stream', request: Proof, response: Proof },
   },

@@ -36,6 +36,7 @@ export type DataFile =
   | 'link.tmp'
   | 'damaged'
   | 'replaced-by-'
+  | 'BACKED_UP'
   | 'fixtures'
   | '.shared';
 
@@ -75,6 +76,8 @@ export const DATA_FILES: Readonly<Record<DataFile, Row>> = {
   damaged: { kind: 'set-aside' },
   // A member ID completes the name.
   'replaced-by-': { kind: 'set-aside' },
+  // Only its presence matters, and only to a purge.
+  BACKED_UP: { kind: 'other' },
   fixtures: { kind: 'other' },
   '.shared': { kind: 'other' },
 };

@@ -31,17 +31,30 @@ export class BackupFixture {
 
   /** Like `start`, but resolves as soon as the member is ready. */
   async launch(backup: Partial<BackupSettings> = {}, name = 'n1', settings: Partial<ServerConfig> = {}): Promise<void> {
+    await this.#launch([name], backup, settings);
+  }
+
+  /** Like `start`, for the members of one cluster. */
+  async startCluster(names: readonly string[], backup: Partial<BackupSettings>, settings: Partial<ServerConfig> = {}): Promise<void> {
+    await this.#launch(names, backup, settings);
+    await this.advance(2000);
+  }
+
+  async #launch(names: readonly string[], backup: Partial<BackupSettings>, settings: Partial<ServerConfig>): Promise<void> {
     const all = {
       backup: { place: this.target, everyMs: HOUR_MS, keepMs: HOUR_MS, ...backup },
       heartbeatMs: 1000,
       electionMs: 5000,
       bcryptCost: 4,
     };
-    const server = await this.waitFor(
-      this.members.start(name, `http://${name}:2380`, `${name}=http://${name}:2380`, { ...all, ...settings }),
-    );
-    await this.waitFor(server.ready.catch((error: Error) => server.stopped.then(() => Promise.reject(error))));
-    this.#running.set(name, { server, channel: this.members.channel(name) });
+    const cluster = names.map((name) => `${name}=http://${name}:2380`).join();
+    const servers = new Map<string, RunningServer>();
+    for (const name of names)
+      servers.set(name, await this.waitFor(this.members.start(name, `http://${name}:2380`, cluster, { ...all, ...settings })));
+    for (const [name, server] of servers) {
+      await this.waitFor(server.ready.catch((error: Error) => server.stopped.then(() => Promise.reject(error))));
+      this.#running.set(name, { server, channel: this.members.channel(name) });
+    }
   }
 
   /** With `graceMs` 0, the tail of the log is not shipped. */

@@ -153,3 +153,16 @@ export const membership: Burst = {
     expectCount(Number(wasRefused), 1, 'refusals to promote a learner that is behind');
   },
 };
+
+export const purge: Burst = {
+  name: 'purge',
+  label: 'An operator purges the store',
+  identities: OPERATORS,
+  async prepare(client) {
+    await client.fill(1);
+    return async () => {
+      const { header } = await client.call(keyspb.Keys.methods.purge, {});
+      await client.call(keyspb.Keys.methods.continuePurge, { revision: header?.revision ?? 0 });
+    };
+  },
+};

@@ -51,6 +51,7 @@ const CLIENT: ClientCalls = {
   },
   status: (stage) => stage.client.status(endpoint(stage), stage.call),
   hashKv: (stage) => stage.client.hashKv(endpoint(stage), stage.call),
+  purge: ({ client, call }) => client.purge(call),
   defragment: (stage) => stage.client.defragment(endpoint(stage), stage.call),
   alarms: ({ client, call }) => client.alarms(call),
   disarm: ({ client, call }) => client.disarm({ memberID: NO_MEMBER, alarm: pb.AlarmType.NOSPACE }, call),

@@ -136,6 +136,8 @@ const table: Table = {
     write: (stage) => ({ changes: [keyspb.KeyChange.create({ ...key(stage), ttlMs: 5000 })] }),
     expiries: (stage) => ({ keys: [key(stage).key] }),
     raiseRevision: { fails: none },
+    purge: none,
+    continuePurge: { fails: none },
     openSession: none,
     closeSession: { fails: none },
     resolveWrite: { fails: none },

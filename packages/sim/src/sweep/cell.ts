@@ -93,7 +93,8 @@ async function play(site: Site, cell: Cell): Promise<readonly string[]> {
     () => `${unfinished} calls did not end after the failure`,
   );
   if (calls.some(({ error }) => error !== undefined)) await world.sleep(LATE_MS);
-  const changes = await Promise.all([...new Set([world, link.cluster])].map((cluster) => site.changesAfter(revision, cluster)));
+  const clusters = row.discardsHistory ? [] : [...new Set([world, link.cluster])];
+  const changes = await Promise.all(clusters.map((cluster) => site.changesAfter(revision, cluster)));
   const wrong = calls.find(({ error }) => error instanceof Violation);
   if (wrong !== undefined) throw wrong.error as Violation;
   checkCalls(cell, { calls, changes, struckMs, requests: requests.length });

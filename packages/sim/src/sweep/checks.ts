@@ -75,14 +75,15 @@ function checkTime({ row, failure, requestsAlone }: Setting, i: number, elapsedM
   if (elapsedMs > limitMs) fail(`call ${i} ended ${Math.round(elapsedMs)} ms after the failure, and the limit is ${limitMs}`);
 }
 
-function checkWork({ row, failure, requestsAlone }: Setting, { calls, requests }: Observed): void {
+function checkWork({ row, failure, requestsAlone }: Setting, { calls, requests, struckMs = Infinity }: Observed): void {
   // Transactions on one key queue up in their process. The store takes an unknown outcome for an outage and releases that
   // queue, after which each transaction backs off on its own.
   const isQueueReleased =
     row.errors?.includes('conflict') && calls.some(({ error }) => (error as KvError | undefined)?.code === 'unknown-outcome');
   const isOutage = failure?.heal !== undefined || isQueueReleased;
   const retriers = failure === undefined ? 0 : isOutage && !row.isOrdered ? calls.length : 1;
-  const limit = calls.length * MAX_OVERHEAD * requestsAlone + retriers * MAX_RETRIES * (failure?.members ?? 1);
+  const polls = calls.reduce((sum, { endMs }) => sum + Math.ceil(Math.max(0, endMs - struckMs) / (row.pollMs ?? Infinity)), 0);
+  const limit = calls.length * MAX_OVERHEAD * requestsAlone + polls + retriers * MAX_RETRIES * (failure?.members ?? 1);
   if (requests > limit) fail(`${calls.length} calls made ${requests} requests, and the limit is ${limit}`);
 }
 

@@ -53,6 +53,8 @@ export interface Row {
   readonly isOverwritten?: true;
   /** Whether a call may succeed without a change that a watch can see. */
   readonly isInvisible?: true;
+  /** Whether the call discards the history, from which the sweep would read its effects. It must check them itself. */
+  readonly discardsHistory?: true;
   /** Whether a lost response is not recovered, even with write sessions. */
   readonly isUnnumbered?: true;
   /** Whether a call that fails may have queued for a lock. That is no effect, because the key ends with its lease. */
@@ -65,6 +67,8 @@ export interface Row {
   readonly isCold?: true;
   /** Whether it waits out a rate limit, however long that takes. */
   readonly isBulk?: true;
+  /** The interval at which it asks whether the server has finished, however long a failure delays that. */
+  readonly pollMs?: number;
   /** How many request timeouts a call may take. The default is 1. */
   readonly timeouts?: number;
   /** The errors that the call has of its own, whatever the failure. */

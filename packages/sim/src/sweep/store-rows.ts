@@ -110,6 +110,24 @@ export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue' | 'sync'> =
           kv.saveSnapshot('/snapshot.db', call),
     },
   ],
+  purge: [
+    {
+      kind: 'wait',
+      needsRoot: true,
+      discardsHistory: true,
+      pollMs: 250,
+      errors: ['refused', 'unsupported', 'no-answer', 'unreachable', 'unknown-outcome'],
+      async prepare({ kv, other, call, mayRollBack }) {
+        const at = await other.set(`${APP}erased`, 'value');
+        await other.delete(`${APP}erased`);
+        return async () => {
+          await kv.purge(call);
+          // The read may meet the failure too.
+          if (!mayRollBack) expect(await other.get(`${APP}erased`, { at, ...call }).catch(() => undefined), undefined);
+        };
+      },
+    },
+  ],
   close: [
     {
       kind: 'write',

@@ -1,7 +1,7 @@
 // The transport of a world without gRPC. It passes Raft messages and peer requests between members as objects. That is
 // several times cheaper than sockets, and lets the network lose, duplicate and reorder single messages, which TCP hides.
 // Clients reach the handlers through direct-channel.ts.
-import { type LogIndex, type MemberId, messageOf } from '@distrokv/base';
+import { type LogIndex, type MemberId, messageOf, defined } from '@distrokv/base';
 import type { SimulatedTime } from '@distrokv/env';
 import { GrpcError, type Server, createServer } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
@@ -91,6 +91,7 @@ export class DirectTransport {
       connectedSinceMs: (peer) => this.#connectedSinceMs(process, peer),
       levelOf: (peer) => (this.#connectedSinceMs(process, peer) === undefined ? undefined : OWN_LEVEL),
       sendSnapshot: (to, source) => this.#snapshot(process, host.machineOf(to), source),
+      erase: (member, request) => this.#request(process, host.machineOf(member), (peer) => defined(peer.onErase, 'a member')(request)),
       promote: (leader, learner) => this.#request(process, host.machineOf(leader), (peer) => peer.onPromote(learner)),
       renew: (leader, request) => this.#request(process, host.machineOf(leader), (peer) => peer.onRenew(request)),
       close: async () => await surveys?.close({ graceMs: 0 }),

@@ -29,3 +29,5 @@ export function byTxn(txn: pb.TxnRequest): KeyRange[] {
 }
 
 export const byWrite: (request: keyspb.WriteRequest) => KeyRange[] = rangesOfWrite;
+
+export const everything = (): KeyRange[] => [keyRange(Uint8Array.of(0), Uint8Array.of(0))];

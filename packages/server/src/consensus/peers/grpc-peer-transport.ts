@@ -55,6 +55,7 @@ export function grpcPeerTransport(options: PeerOptions, { config, env, logger, h
     sendSnapshot: (to, source) => peers.sendSnapshot(to, source),
     observe: (member, request) => peers.observe(member, request),
     compare: (peer, comparison) => peers.compare(peer, comparison),
+    erase: (member, request) => peers.erase(member, request),
     promote: (leader, learner) => peers.promote(leader, learner),
     renew: (leader, request) => peers.renew(leader, request),
     ...(secret.isSet && { hasSecret: (peer) => peers.hasSecret(peer) }),

@@ -135,6 +135,7 @@ export class Peers implements PeerSender {
       renew: (request) => withGrpcStatus(this.#options.onRenew(request)),
       ping: () => ({ wallMs: Math.round(this.#options.env.clock.wallMs()) }),
       ...(this.#options.onSurvey && { survey: this.#options.onSurvey }),
+      ...(this.#options.onErase && { erase: this.#options.onErase }),
       observe: (request) => {
         if (this.#options.onObserve === undefined) throw new GrpcError('unimplemented', 'this member does not support Observe');
         return this.#options.onObserve(request);
@@ -306,6 +307,10 @@ export class Peers implements PeerSender {
 
   async promote(leader: MemberId, learner: MemberId): Promise<void> {
     await this.#channelTo(leader).unary(pb.Peer.methods.promote, { memberId: learner }, this.#within('forward'));
+  }
+
+  async erase(member: MemberId, request: pb.EraseRequest): Promise<pb.EraseResponse> {
+    return await this.#channelTo(member).unary(pb.Peer.methods.erase, request, this.#within('forward'));
   }
 
   async renew(leader: MemberId, request: pb.RenewRequest): Promise<pb.RenewResponse> {

@@ -171,6 +171,8 @@ export interface PeerOptions {
   readonly onJoin: (peerUrls: readonly string[], replace: boolean, isProven: boolean) => Promise<JoinedAs>;
   /** Handles a peer's request for this member's status, for the dashboard. */
   readonly onObserve?: (request: pb.ObserveRequest) => pb.ObserveResponse;
+  /** Handles a peer's request for a step of a purge. */
+  readonly onErase?: (request: pb.EraseRequest) => Promise<pb.EraseResponse>;
   /** Handles a survey of automatic membership. Absent if the member runs without it. Throws GrpcError. */
   readonly onSurvey?: (request: pb.SurveyRequest) => pb.SurveyResponse;
   /** Handles a request to promote a learner, which a follower has forwarded to this leader. */
@@ -243,6 +245,8 @@ export interface PeerTransport extends PeerSender {
   compare?(peer: MemberId, comparison: Comparison): Promise<StateHash>;
   /** Returns the validity of the certificates in use. Absent from transports without ports. */
   certificates?(): readonly ExpiringFile[];
+  /** Asks a member for a step of a purge. Rejects with GrpcError. */
+  erase(member: MemberId, request: pb.EraseRequest): Promise<pb.EraseResponse>;
   /** Forwards a request to promote a learner to the leader. */
   promote(leader: MemberId, learner: MemberId): Promise<void>;
   /** Forwards a lease renewal to the leader. Rejects with GrpcError. */

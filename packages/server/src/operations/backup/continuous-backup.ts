@@ -15,7 +15,7 @@
 //
 // This file schedules the work and reports its health. A slow or failing target never blocks the member. A new base
 // backup is due when the last one uses a different key, is older than `everyMs`, or is followed by more log than half
-// its own size, and when an object that the latest state depends on is lost.
+// its own size, when an object that the latest state depends on is lost, and after a purge.
 import { type Deferred, type LogIndex, Throttle, deferred, hex, logIndex, messageOf } from '@distrokv/base';
 import { type Env, type Logger, type Timer, allowManyListeners } from '@distrokv/env';
 import { type Store } from '@distrokv/mvcc';
@@ -95,6 +95,8 @@ export class ContinuousBackup {
   /** Lifts the rate limit of the running base backup. */
   #hurry: Deferred<void> | undefined;
   #lastRoundAtMs = -Infinity;
+  /** A purge waits for a base backup at this index or later. */
+  #wantedBaseIndex = 0;
   /** Undefined on a follower, and on the leader until it has read the state of the target. */
   #shipper: LogShipper | undefined;
   /** Aborts all calls of the current shipper. */
@@ -161,6 +163,23 @@ export class ContinuousBackup {
     const position = this.#position;
     if (this.#shortfall(position) !== undefined) await this.#catchUp(position, false);
     return this.#shortfall(position);
+  }
+
+  /**
+   * Whether the shipped log, or the newest base backup, reaches `index`. If not, the leader starts the work, without a rate limit.
+   * Throws if the last attempt at that has failed.
+   */
+  reaches(part: 'log' | 'base', index: number): boolean {
+    const { env, replica } = this.#options;
+    if (replica.leader !== replica.id) return false;
+    this.#hurry?.resolve();
+    if (((part === 'log' ? this.#shipper?.end : this.#shipper?.base?.index) ?? 0) >= index) return true;
+    if (part === 'base') this.#wantedBaseIndex = Math.max(this.#wantedBaseIndex, index);
+    const failure = this.#failing.get('ship') ?? (part === 'base' ? this.#failing.get('base') : undefined);
+    if (failure) throw new Error(`the backup is failing: ${messageOf(failure.error)}`, { cause: failure.error });
+    this.#leaderState ??= { ticks: 0, completeAtMs: env.clock.monotonicMs() };
+    if (part === 'log' || !this.#running.has('base')) this.#run('ship', () => this.#shipRound());
+    return false;
   }
 
   /** Runs rounds, without a rate limit, until the backup has `position`, or the target is found to be silent. */
@@ -350,7 +369,8 @@ export class ContinuousBackup {
       if (this.#isBaseBackupDue(shipper, now.index)) this.#run('base', () => this.#takeBaseBackup(shipper));
       if (damage !== undefined) throw new Error(`${damage}, so a new base backup is being taken`);
       if (await shipper.ship(now)) this.#onComplete(shipper, now);
-      if (!this.#isStopping) this.#run('merge', () => this.#merge(shipper, recent));
+      // The purge's base backup must end a run of merged segments, so its index has to be known first.
+      if (!this.#isStopping && (shipper.base?.index ?? 0) >= this.#wantedBaseIndex) this.#run('merge', () => this.#merge(shipper, recent));
     } catch (error) {
       if (!(error instanceof ForkDetectedError)) throw error;
       await this.#leaveTimeline(error);
@@ -453,6 +473,7 @@ export class ContinuousBackup {
   #isBaseBackupDue({ base, logBytes, clockMs, archive }: LogShipper, index: number): boolean {
     if (this.#isStopping) return base === undefined;
     if (base?.clockMs === undefined || base.keyId !== archive.keyId) return true;
+    if (base.index < this.#wantedBaseIndex && index >= this.#wantedBaseIndex) return true;
     return (
       index > base.index && (clockMs - base.clockMs >= this.#options.settings.everyMs || logBytes > Math.max(MIN_LOG_BYTES, base.bytes / 2))
     );
@@ -501,7 +522,10 @@ export class ContinuousBackup {
     const archive = new Archive(shipper.archive, { allowsUnencrypted: false });
     const onCorrupt = (segment: Segment): void => void (shipper.corruptSegment = segment);
     shipper.mergedIndex =
-      (await mergeOldest({ archive, timeline: shipper.timeline, writer: shipper.writer, onCorrupt }, pending)) ?? shipper.mergedIndex;
+      (await mergeOldest(
+        { archive, timeline: shipper.timeline, writer: shipper.writer, baseIndex: shipper.base?.index, onCorrupt },
+        pending,
+      )) ?? shipper.mergedIndex;
   }
 }
 

@@ -13,6 +13,8 @@ export interface MergeOptions {
   readonly archive: Archive;
   readonly timeline: string;
   readonly writer: string;
+  /** No merged segment spans the newest base backup. It would keep the log before it, and so purged data, beyond the retention. */
+  readonly baseIndex?: number | undefined;
   /** Called for a segment that fails its checksum. Its run is left unmerged. */
   readonly onCorrupt: (segment: Segment) => void;
 }
@@ -23,11 +25,11 @@ export interface MergeOptions {
  * written before its inputs are removed.
  */
 export async function mergeOldest(
-  { archive, timeline, writer, onCorrupt }: MergeOptions,
+  { archive, timeline, writer, baseIndex = 0, onCorrupt }: MergeOptions,
   recent: readonly Segment[],
 ): Promise<number | undefined> {
   const shipped = recent.filter(({ kind }) => kind === 'shipped');
-  const run = oldestRun(shipped, archive.keyId);
+  const run = oldestRun(shipped, archive.keyId, baseIndex);
   const [first, last] = [run[0], run.at(-1)];
   if (first === undefined || last === undefined || (run.length === shipped.length && run.length < MAX_MERGED_SEGMENTS)) return undefined;
   if (run.length === 1) return last.index;
@@ -59,16 +61,17 @@ export async function mergeOldest(
 }
 
 /**
- * Returns the longest prefix that can be merged. A run ends at a size limit, at a gap, where the clock was set back,
+ * Returns the longest prefix that can be merged. A run ends at a size limit, at a gap, at `baseIndex`, where the clock was set back,
  * and at a different key. Re-encrypting an object that the current key did not authenticate would make forged data look
  * authentic.
  */
-function oldestRun(shipped: readonly Segment[], keyId: string): readonly Segment[] {
+function oldestRun(shipped: readonly Segment[], keyId: string, baseIndex: number): readonly Segment[] {
   let bytes = 0;
   const end = shipped.findIndex((segment, i) => {
     const [first, previous] = [shipped[0], shipped[i - 1]];
     bytes += segment.plainBytes;
     if (first === undefined || previous === undefined) return false;
+    if (previous.index <= baseIndex && baseIndex < segment.index) return true;
     const fits = i < MAX_MERGED_SEGMENTS && bytes <= MAX_MERGED_BYTES && segment.keyId === keyId && previous.keyId === keyId;
     return !fits || segment.from < first.from || segment.from > previous.index + 1 || segment.firstMs < previous.timeMs;
   });
