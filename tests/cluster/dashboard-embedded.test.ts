@@ -10,15 +10,15 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { indexed, json, open } from 'distrokv';
 import { Browser } from '../support/browser.ts';
-import { distrokv } from '../support/cluster.ts';
+import { distrokv, freePorts } from '../support/cluster.ts';
 import { clickButton, saveScreenshot } from '../support/dashboard.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'dashboard-'));
 after(() => rmSync(directory, { recursive: true }));
 
-async function startDashboard(path: string): Promise<AsyncDisposable & { address(n: number): Promise<URL> }> {
-  const child = spawn(process.execPath, [distrokv, 'dashboard', '--data-dir', path], { stdio: ['ignore', 'pipe', 'inherit'] });
+async function startDashboard(path: string, ...flags: string[]): Promise<AsyncDisposable & { address(n: number): Promise<URL> }> {
+  const child = spawn(process.execPath, [distrokv, 'dashboard', '--data-dir', path, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] });
   const exited = once(child, 'exit');
   let output = '';
   child.stdout.on('data', (chunk: Buffer) => (output += String(chunk)));
@@ -65,6 +65,27 @@ test('only a request with the key gets data, and a ticket yields the key once', 
   assert.equal(await kv.get('a'), undefined);
   assert.equal((await send(url, 'POST', range, { ...key, host: `rebound.example:${url.port}` }))[0], 421);
   assert.equal((await send(url, 'POST', range, { ...key, origin: 'http://127.0.0.1:1' }))[0], 403);
+});
+
+test('--read-only refuses every change, and --port chooses the port', async () => {
+  const path = join(directory, 'read-only');
+  await using kv = await open(path, { shared: true });
+  await kv.set('a', 'kept');
+  const port = String((await freePorts(1))[0]);
+  await using dashboard = await startDashboard(path, '--read-only', '--port', port);
+  const url = await dashboard.address(0);
+  assert.equal(url.port, port);
+  const [, body = ''] = await send(url, 'POST', '/dashboard/ticket', { 'x-distrokv-key': url.searchParams.get('ticket') ?? '' });
+  const headers = { 'x-distrokv-key': (JSON.parse(body) as { key: string }).key };
+  assert.match(String(await send(url, 'POST', '/dashboard/v3/kv/range', headers)), new RegExp(`^200.*${btoa('kept')}`));
+  for (const each of ['v3/kv/deleterange', 'v3/kv/put', 'v3/kv/txn', 'v3/keys/write', 'write'])
+    assert.match(String(await send(url, 'POST', `/dashboard/${each}`, headers)), /^403.*--read-only/, each);
+  assert.equal(await kv.get('a'), 'kept');
+  // This is what makes the page hide its buttons.
+  const stream = request({ host: url.hostname, port, path: '/dashboard/stream', headers }).end();
+  const [response] = (await once(stream, 'response')) as [IncomingMessage];
+  assert.match(String(await once(response, 'data')), /"readOnly":"started with --read-only"/);
+  response.destroy();
 });
 
 test('a browser shows and edits a shared store, refuses to bypass an index, and follows a restart of the application', async (t) => {

@@ -99,11 +99,12 @@ test(`a purge that meets kills rejects or leaves no marker, and loses no acknowl
   const markers = new Markers();
   await plantEverywhere(markers, kv, client, cluster.directory);
   await using writers = new Writers({ endpoints: cluster.endpoints, clients: 2, prefix: 'load', random });
-  const succeeds = (): Promise<boolean> =>
-    kv.purge().then(
-      () => (assert.deepEqual(markers.foundIn(cluster.directory), []), true),
-      (error: unknown) => (assert.ok(error instanceof KvError, error as Error), false),
-    );
+  const succeeds = async (): Promise<boolean> => {
+    const [result] = await Promise.allSettled([kv.purge()]);
+    if (result.status === 'fulfilled') assert.deepEqual(markers.foundIn(cluster.directory), []);
+    else assert.ok(result.reason instanceof KvError, result.reason as Error);
+    return result.status === 'fulfilled';
+  };
   for (let kill = 0; kill < KILLS; kill++) {
     const attempt = succeeds();
     await sleep(random.between(0, 3000));

@@ -27,7 +27,8 @@ class Project {
   readonly snapshot = join(this.path, 'snapshot.db');
   readonly backup = { to: join(this.path, 'backups') };
   readonly warnings: KvWarning[] = [];
-  readonly onWarning = (warning: KvWarning): unknown => this.warnings.push(warning);
+  /** A slow machine can keep an `open` waiting. */
+  readonly onWarning = (warning: KvWarning): unknown => warning.code === 'open-waiting' || this.warnings.push(warning);
 
   constructor(t: TestContext) {
     t.after(() => fs.rmSync(this.path, { recursive: true }));

@@ -3,7 +3,7 @@ import type { Store } from '@distrokv/kv';
 import type { OpenOptions } from './embedded/options.ts';
 
 /**
- * Opens an embedded store in a data directory, which is created if it does not exist.
+ * Opens an embedded store in a data directory, which is created if it does not exist, unless `readOnly` is set.
  *
  * The store runs in this process and opens no port unless `listen` or `cluster` is set. Acknowledged writes are
  * durable, unless `sync` is `'periodic'`. An idle standalone store does not keep the process alive.

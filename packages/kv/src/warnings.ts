@@ -14,6 +14,7 @@ export type KvWarningCode =
   | 'job-stuck'
   | 'job-unreported'
   | 'migration-undone'
+  | 'open-waiting'
   | 'registration-failed'
   | 'schedule-ignored'
   | 'waiting-for-space';

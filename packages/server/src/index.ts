@@ -57,6 +57,7 @@ export { urlOf } from './consensus/peers/address.ts';
 export { hasStartedBefore } from './data-dir/data-directory.ts';
 export { isDataFile } from './common/data-files.ts';
 export { bootstrapOf } from './data-dir/identity.ts';
+export { READ_ONLY_HEADER, isDashboardWrite } from './http/dashboard/read-only.ts';
 export { SocketStream } from './http/socket-stream.ts';
 export { OwnChannel } from './in-process-channel.ts';
 export { OLDEST_PEER } from './common/oldest-peer.ts';

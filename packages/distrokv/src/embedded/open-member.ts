@@ -25,6 +25,10 @@ export async function openMember(directory: string, options: OpenOptions): Promi
   const hangs = reportHangs(watch);
   env.stay?.begin();
   try {
+    if (options.readOnly === true) {
+      const { client, ...parts } = await (await import('./visit/open-read-only.ts')).openReadOnly(env, directory, options);
+      return storeOn(client, { ...common, ...parts, close: hangs.guard(parts.close) });
+    }
     if (options.shared === true) {
       const { client, ...parts } = await (await import('./shared/open-shared.ts')).joinShared(env, config, options.signal);
       return storeOn(client, { ...common, ...parts, close: hangs.guard(parts.close) });

@@ -1,5 +1,5 @@
 // The rows of the sweep: how to make each call of the typed API, and how to tell what it has done.
-import type { KvErrorCode, Store } from '@distrokv/kv';
+import type { KvErrorCode, KvErrorReason, Store } from '@distrokv/kv';
 import { Violation } from '../violation.ts';
 
 /** The prefix of every key that a row may use. */
@@ -72,7 +72,7 @@ export interface Row {
   /** How many request timeouts a call may take. The default is 1. */
   readonly timeouts?: number;
   /** The errors that the call has of its own, whatever the failure. */
-  readonly errors?: readonly KvErrorCode[];
+  readonly errors?: readonly (KvErrorCode | KvErrorReason)[];
 }
 
 /** Requires at least one row for each method of `T`, apart from `Local`, which make no request. */

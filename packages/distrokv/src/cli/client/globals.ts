@@ -111,7 +111,7 @@ export function readGlobals(command: Command, host: Host): Globals {
   // As in an application, only the disk can be slow, so calls to a store have no timeout unless the flag asks for one.
   const storeTimeoutMs = flags.commandTimeout === undefined ? Infinity : requestTimeoutMs;
   return {
-    ...(store && { openStore: async () => (await store.visit()).open(host, storeTimeoutMs) }),
+    ...(store && { openStore: async () => (await store.visit()).open(storeTimeoutMs) }),
     endpoints: store ? [store.path] : (endpoints?.text ?? '127.0.0.1:2379').split(',').filter((item) => item.trim() !== ''),
     format: format && parseFormatName(format.text, format.source),
     hex: flags.hex ?? booleanOf(fromEnv('HEX')) ?? false,

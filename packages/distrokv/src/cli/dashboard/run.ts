@@ -7,21 +7,27 @@ import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { EMPTY, messageOf } from '@distrokv/base';
 import { createNodeEnv } from '@distrokv/env';
-import { SocketStream } from '@distrokv/server';
+import { READ_ONLY_HEADER, SocketStream, isDashboardWrite } from '@distrokv/server';
 import { aborted, stopSignal } from '../client/stop-signal.ts';
 import { adviseForStore } from '../data-dir/advice.ts';
 import type { NamedStore } from '../data-dir/flag.ts';
-import type { StoreVisit } from '../data-dir/store-visit.ts';
+import type { CommandVisit } from '../data-dir/command-visit.ts';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { Gate, KEY_HEADER, refusal } from './gate.ts';
 
-const FORWARDED_HEADERS = ['authorization', 'content-type', 'content-length'] as const;
+const FORWARDED_HEADERS = ['authorization', 'content-type', 'content-length', READ_ONLY_HEADER] as const;
 const { timers } = createNodeEnv();
 
-export async function runDashboard(host: Host, store: NamedStore): Promise<void> {
+export interface DashboardOptions {
+  readonly readOnly: boolean;
+  /** With 0, the system picks one. */
+  readonly port: number;
+}
+
+export async function runDashboard(host: Host, store: NamedStore, { readOnly, port }: DashboardOptions): Promise<void> {
   const visit = await store.visit();
-  await visit.open(host);
+  await visit.open();
   await checkOwner(visit, store.path);
   const signal = stopSignal(host);
   const address = (): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}/?ticket=${gate.ticket}#keys`;
@@ -29,12 +35,16 @@ export async function runDashboard(host: Host, store: NamedStore): Promise<void>
   const server = createServer((request, response) => {
     const verdict = gate.check(request);
     if ('status' in verdict) return respond(response, verdict);
+    if (readOnly && isDashboardWrite(verdict.path))
+      return respond(response, refusal(403, 'The dashboard is read-only because it was started with --read-only.'));
+    // The page then offers no changes.
+    if (readOnly) request.headers[READ_ONLY_HEADER] = '1';
     forward(visit, verdict.path, request, response).catch((error: unknown) => {
       if (response.headersSent) response.destroy();
       else respond(response, refusal(503, `The store is unavailable: ${messageOf(error)}`));
     });
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening').catch((cause: unknown) => {
+  await once(server.listen(port, '127.0.0.1'), 'listening').catch((cause: unknown) => {
     throw new CommandError('failed', `cannot listen on 127.0.0.1: ${messageOf(cause)}`, { cause });
   });
   host.stdout.write(`The dashboard of ${store.path} is at ${address()}\nPress Ctrl-C to stop it.\n`);
@@ -44,7 +54,7 @@ export async function runDashboard(host: Host, store: NamedStore): Promise<void>
 }
 
 /** Earlier releases close a connection that is not gRPC, or serve a dashboard that does not send the key. */
-async function checkOwner(visit: StoreVisit, path: string): Promise<void> {
+async function checkOwner(visit: CommandVisit, path: string): Promise<void> {
   const isServed = (): Promise<boolean> =>
     ask(visit, '/dashboard/page.js')
       .then(text)
@@ -56,7 +66,7 @@ async function checkOwner(visit: StoreVisit, path: string): Promise<void> {
   throw new CommandError('failed', `the application that has ${path} open does not serve the dashboard: ${advice}`);
 }
 
-async function forward(visit: StoreVisit, path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function forward(visit: CommandVisit, path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const left = new AbortController();
   response.on('close', () => left.abort());
   const answer = await ask(visit, path, request, left.signal);
@@ -68,7 +78,7 @@ async function forward(visit: StoreVisit, path: string, request: IncomingMessage
 }
 
 /** Sends a request on a new connection, so that it reaches the current owner. Without `original`, it is a plain GET. */
-async function ask(visit: StoreVisit, path: string, original?: IncomingMessage, signal?: AbortSignal): Promise<IncomingMessage> {
+async function ask(visit: CommandVisit, path: string, original?: IncomingMessage, signal?: AbortSignal): Promise<IncomingMessage> {
   const stream = new SocketStream(await visit.connect(), EMPTY, timers);
   const request = createRequest({ method: original?.method, path, createConnection: () => stream, ...(signal && { signal }) });
   request.setHeader('host', 'localhost');

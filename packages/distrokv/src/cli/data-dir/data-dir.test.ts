@@ -36,7 +36,7 @@ const levelOf = (path: string): string => fs.readFileSync(join(path, 'VERSION'),
 const LINES =
   `put b 2; get b; del b; increment n; txn; export; import -; index list; du; status; status --memory; endpoint status --cluster;
   endpoint health; endpoint hashkv; lease grant 60; lease list; lease timetolive LEASE; lease keep-alive LEASE --once; lease revoke LEASE;
-  lock name true; alarm list; alarm disarm; compaction; snapshot save FILE; user add root:secret; user get root; user list; role add root;
+  lock name true; alarm list; alarm disarm; compaction; purge; snapshot save FILE; user add root:secret; user get root; user list; role add root;
   role add r; role get r; role list; role grant-permission r read a; role revoke-permission r a; user add u:secret; user grant-role u r;
   user revoke-role u r; user passwd u --interactive=false; rate-limit set u 5; rate-limit list; rate-limit remove u;
   user delete u; role delete r; quota set q/ --keys 5; quota list; quota remove q/; user grant-role root root; auth enable; auth status;

@@ -4,8 +4,8 @@
 // No environment variable stands in for the flag, because ETCD_DATA_DIR and DISTROKV_DATA_DIR are set wherever a server runs.
 import { type Command, Option } from 'commander';
 import type { Host } from '../host.ts';
-import type { StoreVisit } from './store-visit.ts';
-import type { StoreUse } from './visit-options.ts';
+import type { CommandVisit } from './command-visit.ts';
+import type { StoreUse } from '../../embedded/visit/visit-options.ts';
 
 /** `none` leaves a command without the flag, or with a flag of that name that it defines itself. */
 export type DataDirRule = StoreUse | 'none' | ((subcommand: Command) => StoreUse | 'none');
@@ -13,7 +13,7 @@ export type DataDirRule = StoreUse | 'none' | ((subcommand: Command) => StoreUse
 /** The store that a command line names. It is opened when the command first needs a connection. */
 export interface NamedStore {
   readonly path: string;
-  visit(): Promise<StoreVisit>;
+  visit(): Promise<CommandVisit>;
   /** Closes the store, if it has been opened. */
   close(): Promise<void>;
 }
@@ -38,9 +38,9 @@ export function addDataDirFlag(command: Command, rule: DataDirRule): void {
 export function namedStore(command: Command, host: Host): NamedStore | undefined {
   const [use, { dataDir: path }] = [useOf(command), command.opts<{ dataDir?: string }>()];
   if (use === 'none' || path === undefined) return undefined;
-  let visit: Promise<StoreVisit> | undefined;
-  const begin = async (): Promise<StoreVisit> =>
-    (await import('./store-visit.ts')).StoreVisit.begin(host, { path, use, command: fullName(command) });
+  let visit: Promise<CommandVisit> | undefined;
+  const begin = async (): Promise<CommandVisit> =>
+    (await import('./command-visit.ts')).CommandVisit.begin(host, path, use, fullName(command));
   const store = stores.get(command) ?? {
     path,
     visit: () => (visit ??= begin()),

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 import { runCommandLine } from '../program.ts';
-import { prepareHandBack } from './hand-back.ts';
+import { prepareHandBack } from '../../embedded/visit/hand-back.ts';
 
 const directory = temporaryDirectory();
 const ROW = '{"key":"a","value":"1"}\n';

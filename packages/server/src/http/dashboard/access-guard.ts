@@ -6,6 +6,7 @@ import { hostnameOf, ownHostTest } from '../../common/http-host.ts';
 import { text } from '../../common/http-responses.ts';
 import type { HttpRequest, HttpResponse } from '../../common/http-types.ts';
 import type { DashboardAccess } from '../../common/config.ts';
+import { READ_ONLY_HEADER } from './read-only.ts';
 
 /** Proxies add these headers. If one is present, the connection's address is not the client's. */
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'via'];
@@ -34,6 +35,7 @@ export class AccessGuard {
 
   /** Returns the reason that the dashboard is read-only for this client, or undefined if it may make changes. */
   readOnlyReason(request: HttpRequest): string | undefined {
+    if (request.headers[READ_ONLY_HEADER] !== undefined) return 'started with --read-only';
     if (this.#access === 'write') return undefined;
     if (this.#access === 'read') return 'started with --dashboard=read';
     return isFromLocalhost(request) ? undefined : 'opened from another machine';

@@ -19,29 +19,10 @@ import { MetricsHistory, type Totals } from './metrics-history.ts';
 import { ClusterPoller } from './cluster-poller.ts';
 import { storageReport } from './storage-report.ts';
 import { watchersReport } from './watchers-report.ts';
+import { API_PREFIX, isDashboardWrite } from './read-only.ts';
 import type { StatusReporter } from './status-reporter.ts';
 
 const RANGE_METHOD = '/etcdserverpb.KV/Range';
-const API_PREFIX = '/dashboard/v3/';
-/** The gateway methods that a read-only dashboard may call. */
-const readOnlyMethods: ReadonlySet<string> = new Set([
-  'kv/range',
-  'watch',
-  'lease/leases',
-  'lease/timetolive',
-  'cluster/member/list',
-  'maintenance/status',
-  'auth/authenticate',
-  'auth/status',
-  'keys/expiries',
-  'browse/list',
-  'browse/count',
-  'browse/search',
-  'browse/author',
-  'quota/list',
-  'usage/prefixes',
-  'usage/traffic',
-]);
 
 type ReportBuilder = (context: ServiceContext) => object | Promise<object>;
 
@@ -143,7 +124,7 @@ export class Dashboard {
    */
   #call(request: HttpRequest): HttpResponse | undefined | Promise<HttpResponse | undefined> {
     const method = request.path.slice(API_PREFIX.length);
-    const readOnly = readOnlyMethods.has(method) ? undefined : this.#guard.readOnlyReason(request);
+    const readOnly = isDashboardWrite(request.path) ? this.#guard.readOnlyReason(request) : undefined;
     if (readOnly !== undefined) return json(403, { message: `The dashboard is read-only because it was ${readOnly}.` });
     return this.#clients.gateway?.({ ...request, path: `/v3/${method}` });
   }

@@ -1,7 +1,6 @@
 // Chooses the moments at which root hands its files back to a store's user (hand-back.ts): whenever that user's application
-// could be the next to need them, however the command ends.
+// could be the next to need them, however the visit ends.
 import type { Env, FileSystem } from '@distrokv/env';
-import type { Host } from '../host.ts';
 import { prepareHandBack } from './hand-back.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
@@ -15,8 +14,8 @@ export interface RootGuard {
 }
 
 /** Returns undefined unless root runs this process and the store belongs to another user. */
-export function guardRootFiles(host: Host, env: Env, dataDir: string): RootGuard | undefined {
-  const files = prepareHandBack(dataDir, (message) => host.stderr.write(`Warning: ${message}\n`));
+export function guardRootFiles(warn: (message: string) => void, env: Env, dataDir: string): RootGuard | undefined {
+  const files = prepareHandBack(dataDir, warn);
   if (files === undefined) return undefined;
   const finish = (): void => {
     process.off('exit', finish);
