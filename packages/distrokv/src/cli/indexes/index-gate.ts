@@ -209,7 +209,8 @@ function possibleNames(request: Partial<keyspb.WriteRequest>): readonly Uint8Arr
   const names = new Map<string, Uint8Array>();
   return bypassedByWrite(request, (bytes, start, end) => {
     const name = bytes.subarray(start, end);
-    return names.get(hex(name)) ?? (names.set(hex(name), name), name);
+    if (!names.has(hex(name))) names.set(hex(name), name);
+    return names.get(hex(name));
   });
 }
 
