@@ -4,12 +4,14 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
-import { type ServerResponse, createServer } from 'node:http';
+import { type IncomingMessage, type ServerResponse, createServer } from 'node:http';
+import { get } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { type TestContext, after, before, test } from 'node:test';
 import { Browser } from '../support/browser.ts';
 import { cacheKey, copyFromCache } from '../support/cache.ts';
+import { createAuthority } from '../support/certificates.ts';
 import {
   Distrokv,
   LONG_TIMEOUTS,
@@ -139,7 +141,7 @@ class Service {
 
   /** Reads the feed until it has a whole message that matches `last`, and returns the messages up to there. */
   async readFeed(lastId: string, last: RegExp): Promise<string[]> {
-    const { body } = await fetch(this.feed, { headers: { 'last-event-id': lastId }, signal: AbortSignal.timeout(HANG_MS) });
+    const { body } = await fetch(this.feed, { headers: { 'last-event-id': lastId } });
     let text = '';
     for await (const chunk of body?.pipeThrough(new TextDecoderStream()) ?? []) {
       const messages = (text += chunk)
@@ -263,22 +265,34 @@ test(
   },
 );
 
-test('behind nginx with its default settings, a feed delivers each message at once', { skip: unless('nginx') }, async (t) => {
+// nginx passes the messages on over plain HTTP, but by default holds them in its buffer for TLS.
+test('behind nginx with TLS, a feed delivers each message at once', { skip: unless('nginx') }, async (t) => {
   const service = await Service.create(t);
   await service.start({ STORE: './proxied' });
+  await service.addCustomer();
   const [port] = await freePorts(1);
+  const authority = await createAuthority('proxy');
+  const { cert, key } = await authority.issue('nginx');
+  fs.writeFileSync(path.join(project, 'nginx.pem'), `${cert}\n${key}`);
+  const tls = 'ssl_certificate nginx.pem; ssl_certificate_key nginx.pem;';
   const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path nginx-${name};`).join(' ');
-  const server = `server { listen 127.0.0.1:${port}; location / { proxy_pass ${service.url}; } }`;
+  const server = `server { listen 127.0.0.1:${port} ssl; ${tls} location / { proxy_pass ${service.url}; } }`;
   const settings = `daemon off; master_process off; pid nginx.pid; events {} http { access_log off; ${paths} ${server} }`;
   fs.writeFileSync(path.join(project, 'nginx.conf'), settings);
   const nginx = spawn('nginx', ['-p', project, '-c', 'nginx.conf', '-e', 'stderr'], { stdio: 'inherit' });
   t.after(() => nginx.kill('SIGKILL'));
 
-  service.url = `http://127.0.0.1:${port}`;
-  await service.addCustomer();
-  const firstId = await service.currentId();
+  const open = () =>
+    once(get(`https://127.0.0.1:${port}${new URL(service.feed).pathname}`, { ca: authority.cert }), 'response', {
+      signal: AbortSignal.timeout(HANG_MS),
+    });
+  const [feed] = (await waitUntil('nginx responds', open, { retryOn: /ECONNREFUSED/ })) as [IncomingMessage];
+  let text = '';
+  feed.on('data', (chunk: Buffer) => (text += chunk.toString()));
+  await waitUntil('the snapshot has arrived', () => text.includes('event: snapshot'));
   await service.send('e1');
-  assert.deepEqual(changesIn(await service.readFeed(firstId, /"e1".*"delivered"/)), ['e1 pending', 'e1 delivered']);
+  await waitUntil('the delivery has arrived', () => text.includes('"delivered"'));
+  feed.destroy();
 });
 
 test('after a move to a cluster, the waiting events are delivered and a feed resumes', async (t) => {

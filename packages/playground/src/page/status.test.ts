@@ -32,8 +32,8 @@ async function checkedStatuses(scene: Scene, untilMs: number): Promise<string[]>
     if (statuses.at(-1) !== text) statuses.push(text);
     const check = (isTrue: boolean, truth: string): void => assert.ok(isTrue, `at ${runner.nowMs} ms, “${text}”, but ${truth}`);
 
-    const rafts = machines.flatMap(({ name, process }) =>
-      process?.running && !process.gate.isPaused ? [{ name, raft: process.running.member.raft }] : [],
+    const rafts = machines.flatMap(({ name, index, process }) =>
+      process?.running && !process.gate.isPaused ? [{ name, index, raft: process.running.member.raft }] : [],
     );
     const [leader] = rafts.filter(({ raft }) => raft.role === 'leader').sort((a, b) => b.raft.term - a.raft.term);
     check(/^(n\d) (is the leader|still leads)/.exec(text)?.[1] === leader?.name, `the leader is ${leader?.name}`);
@@ -45,8 +45,20 @@ async function checkedStatuses(scene: Scene, untilMs: number): Promise<string[]>
     }
     const hasCut = machines.some((a) => machines.some((b) => network.isCut(a.index, b.index)));
     check(text.includes('cut link') === hasCut, 'the network differs');
+    const voters = leader?.raft.configuration.voters ?? [];
+    if (leader?.raft.configuration.outgoing.length === 0) {
+      const reached = rafts.filter(
+        ({ index, raft }) =>
+          voters.includes(raft.id) &&
+          raft.term <= leader.raft.term &&
+          !network.isCut(index, leader.index) &&
+          !network.isCut(leader.index, index),
+      ).length;
+      const truth = `it reaches ${reached} of ${voters.length}`;
+      check(text.includes('cannot commit') === reached * 2 <= voters.length, truth);
+      check(!text.includes('It reaches') || text.toLowerCase().includes(truth), truth);
+    }
     if (text.includes('healthy')) {
-      const voters = leader?.raft.configuration.voters ?? [];
       check(!hasCut && voters.every((id) => rafts.some(({ raft }) => raft.id === id)), 'a voter is out of reach');
       check(!machines.some(({ disk }) => disk.isFull || disk.callMs > 0), 'a disk has a fault');
     }
