@@ -363,7 +363,7 @@ export class Machine {
 }
 
 /** Returns a file system that serves `files` in addition to the contents of `disk`. `onRead` may delay a read of one. */
-function withFiles(disk: FileSystem, files: ReadonlyMap<string, string>, onRead: () => Promise<void> | undefined): FileSystem {
+export function withFiles(disk: FileSystem, files: ReadonlyMap<string, string>, onRead: () => Promise<void> | undefined): FileSystem {
   const readFile: FileSystem['readFile'] = (path, maxBytes) => {
     const text = files.get(path);
     if (text === undefined) return disk.readFile(path, maxBytes);

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import { defined, messageOf, seededRandom } from '@distrokv/base';
 import { verifyStore } from '@distrokv/lsm';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { hostConfig } from '@distrokv/sim/world';
+import { hostConfig, SECRET_FILE } from '@distrokv/sim/world';
 import { type ServerConfig, parseEndpointUrls } from '../../common/config.ts';
 import { removeTree } from '../../common/files.ts';
 import { restoreBackup } from '../../operations/backup/point-in-time-restore.ts';
@@ -160,7 +160,12 @@ async function migrate(process: Process): Promise<void> {
 
 /** Returns the settings of n1. */
 async function startPeers(process: Process): Promise<Partial<ServerConfig>> {
-  const configOf = (name: string): ServerConfig => ({ ...hostConfig(name, undefined, THREE_MEMBERS), heartbeatMs: 400, electionMs: 2000 });
+  const configOf = (name: string): ServerConfig => ({
+    ...hostConfig(name, undefined, THREE_MEMBERS),
+    heartbeatMs: 400,
+    electionMs: 2000,
+    peerSecretFile: SECRET_FILE,
+  });
   await Promise.all([...process.peers.keys()].map((name) => process.startPeer(name, configOf(name))));
   return configOf('n1');
 }

@@ -2,6 +2,7 @@
 import { defined, fromUtf8, hex, seededRandom, utf8 } from '@distrokv/base';
 import {
   type Env,
+  type FileSystem,
   FileWatch,
   type Logger,
   type MemoryFileSystem,
@@ -11,7 +12,7 @@ import {
   silentLogger,
 } from '@distrokv/env';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
-import { hostConfig } from '@distrokv/sim/world';
+import { hostConfig, SECRET, SECRET_FILE, withFiles } from '@distrokv/sim/world';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import type { ServerConfig } from '../../common/config.ts';
 import { DirectoryBackupTarget } from '../../operations/backup/directory-target.ts';
@@ -27,6 +28,9 @@ const DISK_BYTES = 64 << 20;
 const CALL_TIMEOUT_MS = 10_000;
 
 export const MEMBER: ServerConfig = { ...hostConfig('n1', undefined, 'n1=http://n1:2380'), heartbeatMs: 1000, electionMs: 5000 };
+
+/** The clusters of the fixture require the peer secret. */
+const withSecret = (fs: FileSystem): FileSystem => withFiles(fs, new Map([[SECRET_FILE, SECRET]]), () => undefined);
 
 export const contentsOf = (kvs: readonly mvccpb.KeyValue[]): Map<string, string> =>
   new Map(kvs.map(({ key, value }) => [fromUtf8(key), hex(value)]));
@@ -58,7 +62,7 @@ export class Process {
     this.#network = new MemoryNetwork({ timers: time.timers, seed: 1 });
     const env = createMemoryEnv({ seed: 1, time, host: 'n1', network: this.#network });
     const net = withNetworkFaults(env.net, (kind, address) => this.onNetwork(kind, address));
-    this.watch = FileWatch.of({ ...env, net, fs: mountBackups(disk, backups) });
+    this.watch = FileWatch.of({ ...env, net, fs: withSecret(mountBackups(disk, backups)) });
     this.env = this.watch.env;
     this.place = new DirectoryBackupTarget(this.env, '/backup');
     const record = (message: string, fields?: object): void => void this.said.push([message, ...Object.values(fields ?? {})].join(' '));
@@ -87,7 +91,7 @@ export class Process {
     const fs = defined(this.peers.get(host), 'the disk of a peer');
     fs.capacityBytes = DISK_BYTES;
     const env = createMemoryEnv({ seed: host.charCodeAt(1), time: this.time, host, fs, network: this.#network });
-    return startServer({ env, logger: silentLogger, config, sizes: SIZES });
+    return startServer({ env: { ...env, fs: withSecret(fs) }, logger: silentLogger, config, sizes: SIZES });
   }
 
   /** Starts the member, runs `use` once it is ready, and stops it. Throws the error with which it fails. */
