@@ -17,3 +17,12 @@ test('ByteSearch agrees with String.prototype.includes', () => {
     );
   }
 });
+
+test('ByteSearch ignores the case of letters beyond ASCII, and leaves other bytes alone', () => {
+  const finds = (needle: string, haystack: string, start = 0): boolean =>
+    new ByteSearch(utf8(needle), true).occursIn(utf8(haystack), start);
+  assert.deepEqual([finds('MÜLLER', 'Frau Müller'), finds('müller', 'MÜLLER'), finds('ΟΔΟΣ', 'οδοσήμανση')], [true, true, true]);
+  assert.deepEqual([finds('MÜLLER', 'Muller'), finds('MÜLLER', 'Müller', 1)], [false, false]);
+  assert.equal(new ByteSearch(utf8('Ü')).occursIn(utf8('ü')), false);
+  assert.equal(new ByteSearch(Uint8Array.of(0xc3, 0xbc, 0xff), true).occursIn(Uint8Array.of(0xc3, 0xbc, 0xfe)), false);
+});

@@ -1,4 +1,5 @@
 // Substring search over bytes in linear time (Knuth, Morris and Pratt, "Fast Pattern Matching in Strings", 1977).
+import { equalBytes, fromUtf8, utf8 } from './bytes.ts';
 
 export class ByteSearch {
   readonly #pattern: Uint8Array;
@@ -8,9 +9,13 @@ export class ByteSearch {
   readonly #prefixTable: Uint32Array;
   /** Maps each byte to the value that it is compared as. This is the identity unless case is ignored. */
   readonly #caseFold: Uint8Array;
+  /** Whether the pattern has a letter beyond ASCII whose case is ignored. Only then does a search pay for decoding. */
+  readonly #foldsText: boolean;
 
-  /** `ignoreCase` applies to ASCII letters only. */
-  constructor(pattern: Uint8Array, ignoreCase = false) {
+  constructor(bytes: Uint8Array, ignoreCase = false) {
+    const text = ignoreCase ? fromUtf8(bytes) : '';
+    this.#foldsText = /(?!\p{ASCII})\p{Cased}/u.test(text) && equalBytes(utf8(text), bytes);
+    const pattern = this.#foldsText ? upperCase(bytes) : bytes;
     this.#caseFold = Uint8Array.from({ length: 256 }, (_, byte) => (ignoreCase && byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte));
     this.#pattern = pattern.map((byte) => this.#caseFold[byte] as number);
     this.#prefixTable = new Uint32Array(pattern.length);
@@ -22,6 +27,10 @@ export class ByteSearch {
 
   /** Returns whether the pattern occurs in `bytes` at or after `start`. */
   occursIn(bytes: Uint8Array, start = 0): boolean {
+    return this.#foldsText ? this.#scan(upperCase(bytes.subarray(start)), 0) : this.#scan(bytes, start);
+  }
+
+  #scan(bytes: Uint8Array, start: number): boolean {
     const patternLength = this.#pattern.length;
     if (patternLength === 0) return true;
     const caseFold = this.#caseFold;
@@ -38,4 +47,9 @@ export class ByteSearch {
     while (length > 0 && this.#pattern[length] !== byte) length = this.#prefixTable[length - 1] as number;
     return this.#pattern[length] === byte ? length + 1 : length;
   }
+}
+
+/** The lower case would not do, because that of a Greek sigma depends on its neighbors. */
+function upperCase(bytes: Uint8Array): Uint8Array {
+  return utf8(fromUtf8(bytes).toUpperCase());
 }

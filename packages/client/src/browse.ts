@@ -64,7 +64,7 @@ export interface TextOptions extends BrowseOptions {
    */
   readonly limit?: number;
   /**
-   * Ignore the case of ASCII letters.
+   * Ignore the case of letters.
    *
    * @defaultValue `false`
    */

@@ -332,7 +332,7 @@ export interface SearchOptions extends SkipUnreadable, Call {
    */
   readonly at?: number | undefined;
   /**
-   * Ignore the case of ASCII letters.
+   * Ignore the case of letters.
    *
    * @defaultValue `false`
    */

@@ -93,7 +93,7 @@ export interface SearchRequest {
   readonly limit: number;
   /** The substring to search for in each value, and in each key after the prefix. */
   readonly text: Uint8Array;
-  /** Ignore the case of ASCII letters. */
+  /** Ignore the case of letters. */
   readonly ignoreCase: boolean;
 }
 export const SearchRequest: GeneratedType<SearchRequest> = messageType(
