@@ -1,30 +1,10 @@
 // An order-preserving codec for composite keys: encoded tuples sort by their first part, then by their second, and so
 // on.
-//
-// This is FoundationDB's tuple encoding, which has libraries in other languages
-// (https://github.com/apple/foundationdb/blob/main/design/tuple.md). A number is always encoded as a double and a
-// bigint as an integer. If whole numbers were encoded as integers, 1.5 would sort after 2.
-import { concatBytes, equalBytes, fromUtf8Strict } from '@distrokv/base';
+import { concatBytes, readTuple, writeTuple } from '@distrokv/base';
 import type { Codec } from './codec.ts';
-import { text } from './text.ts';
 
 /** The types that a part of a {@link tuple} key can have. */
 export type TuplePart = string | number | bigint | boolean | Uint8Array;
-
-const BYTES = 0x01;
-const TEXT = 0x02;
-/** The type code of zero. An integer of n bytes has the code ZERO + n, or ZERO - n if it is negative. */
-const ZERO = 0x14;
-const MAX_SHORT_INT_BYTES = 8;
-/** Longer integers have these codes, followed by a length byte. */
-const LONG_NEGATIVE = 0x0b;
-const LONG_POSITIVE = 0x1d;
-const MAX_INT_BYTES = 255;
-const DOUBLE = 0x21;
-const FALSE = 0x26;
-const TRUE = 0x27;
-/** Scratch space for the bits of a number. */
-const double = new DataView(new ArrayBuffer(8));
 
 /**
  * Returns a codec for composite keys that sort part by part, in FoundationDB's tuple encoding.
@@ -42,7 +22,7 @@ const double = new DataView(new ArrayBuffer(8));
  * ```
  */
 export function tuple<T extends readonly TuplePart[]>(): Codec<T> {
-  return { encode, decode: (bytes) => decode(bytes) as unknown as T };
+  return { encode, decode: (bytes) => readTuple(bytes) as unknown as T };
 }
 
 /** Marks `encode` with a registered symbol, so that a store also recognizes the codec of another copy of the package. */
@@ -64,116 +44,4 @@ export function afterTuples(key: Uint8Array): Uint8Array {
 function encode(parts: readonly TuplePart[]): Uint8Array {
   if (!Array.isArray(parts)) throw new TypeError('a tuple key must be an array');
   return Uint8Array.from(writeTuple(parts));
-}
-
-/** Returns the bytes of a tuple in a plain array, for a caller that only compares or copies them. */
-export function writeTuple(parts: readonly TuplePart[]): number[] {
-  const out: number[] = [];
-  for (const part of parts) {
-    if (typeof part === 'string') writeText(out, part);
-    else if (typeof part === 'number') writeDouble(out, part);
-    else if (typeof part === 'bigint') writeInteger(out, part);
-    else if (typeof part === 'boolean') out.push(part ? TRUE : FALSE);
-    else if ((part as unknown) instanceof Uint8Array) writeEscaped(out, BYTES, part);
-    else throw new TypeError(`a tuple part must be a string, number, bigint, boolean or Uint8Array, got ${typeof part}`);
-  }
-  return out;
-}
-
-function writeText(out: number[], part: string): void {
-  const start = out.length;
-  out.push(TEXT);
-  for (let i = 0; i < part.length; i++) {
-    const code = part.charCodeAt(i);
-    if (code === 0 || code >= 0x80) {
-      out.length = start;
-      return writeEscaped(out, TEXT, text.encode(part));
-    }
-    out.push(code);
-  }
-  out.push(0);
-}
-
-/** Writes a zero-terminated byte string. A zero inside it is escaped as 0x00 0xff. */
-function writeEscaped(out: number[], code: number, bytes: Uint8Array): void {
-  out.push(code);
-  for (const byte of bytes) {
-    out.push(byte);
-    if (byte === 0) out.push(0xff);
-  }
-  out.push(0);
-}
-
-/** Flips the sign bit of a positive number and all bits of a negative one, so that the bytes sort in numeric order. */
-function writeDouble(out: number[], value: number): void {
-  if (Number.isNaN(value)) throw new TypeError('a tuple part must not be NaN');
-  double.setFloat64(0, value === 0 ? 0 : value); // -0 and 0 are the same key.
-  out.push(DOUBLE);
-  for (let i = 0; i < 8; i++) out.push(double.getUint8(i) ^ (value < 0 ? 0xff : i === 0 ? 0x80 : 0));
-}
-
-function writeInteger(out: number[], value: bigint): void {
-  const digits = value === 0n ? '' : (value < 0n ? -value : value).toString(16);
-  const length = Math.ceil(digits.length / 2);
-  if (length > MAX_INT_BYTES) throw new RangeError(`a bigint tuple part must not exceed ${MAX_INT_BYTES} bytes`);
-  const mask = value < 0n ? 0xff : 0;
-  if (length <= MAX_SHORT_INT_BYTES) out.push(value < 0n ? ZERO - length : ZERO + length);
-  else out.push(value < 0n ? LONG_NEGATIVE : LONG_POSITIVE, length ^ mask);
-  const padded = digits.padStart(2 * length, '0');
-  for (let i = 0; i < padded.length; i += 2) out.push(Number.parseInt(padded.slice(i, i + 2), 16) ^ mask);
-}
-
-function decode(bytes: Uint8Array): TuplePart[] {
-  const parts: TuplePart[] = [];
-  for (let offset = 0; offset < bytes.length;) {
-    const code = bytes[offset] as number;
-    const { part, end } = readPart(bytes, code, offset + 1);
-    parts.push(part);
-    offset = end;
-  }
-  // A decoded key must encode to the same bytes, or using it would address another key. So non-canonical encodings are
-  // rejected.
-  if (!equalBytes(encode(parts), bytes)) throw new TypeError('the key is not a canonically encoded tuple');
-  return parts;
-}
-
-interface DecodedPart {
-  readonly part: TuplePart;
-  /** The offset of the next part. */
-  readonly end: number;
-}
-
-function readPart(bytes: Uint8Array, code: number, offset: number): DecodedPart {
-  if (code === BYTES || code === TEXT) return readEscaped(bytes, code, offset);
-  if (code === FALSE || code === TRUE) return { part: code === TRUE, end: offset };
-  if (code === DOUBLE) return readDouble(bytes, offset);
-  if (code === LONG_POSITIVE) return readInteger(bytes, offset + 1, bytes[offset] ?? 0, false);
-  if (code === LONG_NEGATIVE) return readInteger(bytes, offset + 1, (bytes[offset] ?? 0) ^ 0xff, true);
-  if (Math.abs(code - ZERO) <= MAX_SHORT_INT_BYTES) return readInteger(bytes, offset, Math.abs(code - ZERO), code < ZERO);
-  throw new TypeError(`a tuple part has the unknown type code ${code}`);
-}
-
-function readEscaped(bytes: Uint8Array, code: number, offset: number): DecodedPart {
-  const content: number[] = [];
-  let end = offset;
-  for (; bytes[end] !== 0 || bytes[end + 1] === 0xff; end++) {
-    if (end >= bytes.length) throw new TypeError('a tuple part is not terminated');
-    content.push(bytes[end] as number);
-    if (bytes[end] === 0) end++;
-  }
-  const part = Uint8Array.from(content);
-  return { part: code === TEXT ? fromUtf8Strict(part) : part, end: end + 1 };
-}
-
-function readDouble(bytes: Uint8Array, offset: number): DecodedPart {
-  const isNegative = (bytes[offset] ?? 0) < 0x80;
-  const plain = bytes.slice(offset, offset + 8).map((byte, i) => byte ^ (isNegative ? 0xff : i === 0 ? 0x80 : 0));
-  if (plain.length < 8) throw new TypeError('a number in the tuple is truncated');
-  return { part: new DataView(plain.buffer).getFloat64(0), end: offset + 8 };
-}
-
-function readInteger(bytes: Uint8Array, offset: number, length: number, isNegative: boolean): DecodedPart {
-  let value = 0n;
-  for (const byte of bytes.subarray(offset, offset + length)) value = (value << 8n) | BigInt(isNegative ? byte ^ 0xff : byte);
-  return { part: isNegative ? -value : value, end: offset + length };
 }

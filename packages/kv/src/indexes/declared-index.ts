@@ -1,6 +1,6 @@
 // One index as this process declares it. It translates values and bounds into the keys of entries (../../FORMAT.md).
-import { concatBytes, crc32Pure, messageOf, prefixEnd, utf8 } from '@distrokv/base';
-import { type TuplePart, afterTuples, writeTuple } from '../codecs/tuple.ts';
+import { concatBytes, crc32Pure, messageOf, prefixEnd, utf8, writeTuple } from '@distrokv/base';
+import { type TuplePart, afterTuples } from '../codecs/tuple.ts';
 import { isDate } from '../date.ts';
 import { type Range, narrow, prefixRange } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
