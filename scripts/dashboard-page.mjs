@@ -8,7 +8,7 @@ import { chapterFiles, chapterPages } from './chapters.mjs';
 /** The source directories of the page, relative to the repository root. */
 const sources = ['packages/dashboard/src/page', 'packages/base/src', 'packages/pictures/src', 'packages/proto/src/recipes'];
 /** One file from each library that is bundled into the page. The license notices are derived from these paths. */
-export const pageLibraries = ['node_modules/preact/package.json'];
+export const pageLibraries = ['node_modules/cborg/package.json', 'node_modules/preact/package.json'];
 
 export async function buildPage(root) {
   const target = `${root}/packages/dashboard/src/generated/page.ts`;

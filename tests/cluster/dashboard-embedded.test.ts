@@ -116,9 +116,10 @@ test('a browser shows and edits a shared store, refuses to bypass an index, and 
   await clickButton(page, 'New key');
   await page.waitFor(`document.activeElement.name === 'key'`);
   await type('.new-key input', 'users/bob');
+  await type('textarea', '{}');
   await clickButton(page, 'Save');
   await page.waitForText(refusal);
-  await clickButton(page, 'Cancel');
+  for (const label of ['Discard', 'Discard the draft']) await clickButton(page, label);
   await clickButton(page, 'users/');
   await clickButton(page, 'ada');
   await page.waitForText(/ada@example/);
@@ -127,7 +128,7 @@ test('a browser shows and edits a shared store, refuses to bypass an index, and 
   await type('textarea', '{}');
   await clickButton(page, 'Save');
   await page.waitForText(refusal);
-  await clickButton(page, 'Cancel');
+  for (const label of ['Discard', 'Discard the draft']) await clickButton(page, label);
   assert.deepEqual(await users.list().toArray(), [['ada', { email: 'ada@example.com' }]]);
   await saveScreenshot(page, 'embedded-keys');
 

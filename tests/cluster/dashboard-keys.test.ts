@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { connect, type Store } from '@distrokv/kv';
 import { Browser, type Page } from '../support/browser.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { clickButton, saveScreenshot } from '../support/dashboard.ts';
+import { clickButton, press, saveScreenshot, typeInto } from '../support/dashboard.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const unusualNames = ['__proto__', 'constructor', '<img src onerror=alert(1)>', 'line\nbreak', 'right\u202eleft'];
@@ -18,7 +18,7 @@ const LARGE = '<b>x</b>'.repeat(1 << 17);
  * characters.
  */
 async function assertRenderedAsText(page: Page, kv: Store): Promise<void> {
-  const visible = (text: string): string => text.replace('\n', '\\u{a}').replace('\u202e', '\\u{202e}');
+  const visible = (text: string): string => text.replace('\n', '\\n').replace('\u202e', '\\u202e');
   const waitForLiteral = (text: string): Promise<void> => page.waitFor(`document.body.innerText.includes(${JSON.stringify(text)})`);
   await page.evaluate('location.hash = "#live"');
   await page.waitForText(/No changes yet/);
@@ -33,10 +33,10 @@ async function assertRenderedAsText(page: Page, kv: Store): Promise<void> {
   await clickButton(page, 'odd/');
   for (const name of unusualNames) {
     await clickButton(page, visible(name));
-    await page.waitFor(`document.querySelector('pre')?.textContent === ${JSON.stringify(`${name.replace('\u202e', '\\u{202e}')} <i>`)}`);
+    await page.waitFor(`document.querySelector('pre')?.textContent === ${JSON.stringify(`${name.replace('\u202e', '\\u202e')} <i>`)}`);
   }
   await clickButton(page, 'large');
-  await page.waitForText(/<b>x<\/b><b>[^]*The value is truncated\.[^]*1(\.0)? MiB/);
+  await page.waitForText(/<b>x<\/b><b>[^]*Only the first 128 KiB of 1(\.0)? MiB/);
   assert.equal(await page.evaluate('document.querySelectorAll("main b, main i:not(.figure i), main img").length'), 0);
 }
 
@@ -85,7 +85,7 @@ async function assertKeysRequirePermission(page: Page, url: string): Promise<voi
   await page.evaluate('location.hash = "#keys/none/"');
   await clickButton(page, 'rate');
   await clickButton(page, 'Show previous versions');
-  await page.waitForText(/rate 2[^]* by root[^]*History[^]* by <b>eve\\u\{202e\}\s+rate 1[^]* by root\s+rate 0/);
+  await page.waitForText(/rate 2[^]* by root[^]*History[^]* by <b>eve\\u202e\s+rate 1[^]* by root\s+rate 0/);
   await saveScreenshot(page, 'keys-authors');
 }
 
@@ -102,7 +102,7 @@ test('the Keys page browses, searches and edits keys, shows their history, and d
   const page = await browser.open(`http://${cluster.endpoint(0)}/#keys`);
   await page.waitForText(/config\/\s+1\s+▸ users\/\s+2\s+hello/);
   await clickButton(page, 'users/');
-  await page.waitForText(/<b>bob\\u\{202e\}/);
+  await page.waitForText(/<b>bob\\u202e/);
   await clickButton(page, 'ada');
   await page.waitForText(/"visits": 7/);
   await page.waitForText(/expires in [45]\b/);
@@ -118,7 +118,7 @@ test('the Keys page browses, searches and edits keys, shows their history, and d
       area.value = ${JSON.stringify(text)};
       area.dispatchEvent(new Event('input', { bubbles: true }));
     }`);
-  await type('mine');
+  await type('"mine"');
   await kv.set('users/ada', 'theirs');
   await clickButton(page, 'Save');
   await page.waitForText(/Another client modified this key while you were editing it[^]*theirs/);
@@ -126,23 +126,21 @@ test('the Keys page browses, searches and edits keys, shows their history, and d
   await saveScreenshot(page, 'keys-conflict');
   await clickButton(page, 'Save');
   await page.waitForText(/Saved\.[^]*mine/);
-  assert.equal(await kv.get('users/ada'), 'mine');
+  assert.equal(await kv.get('users/ada'), '"mine"');
 
   await clickButton(page, 'Delete');
-  await clickButton(page, 'Delete users/ada');
-  await page.waitForText(/This key does not exist\.\s+Deleted\./);
+  await clickButton(page, 'Delete the key');
+  await page.waitForText(/Deleted\.\s+This key has been deleted/);
   assert.equal(await kv.get('users/ada'), undefined);
   await clickButton(page, 'New key');
-  await page.evaluate(`{
-    const form = document.querySelector('.new-key');
-    form.elements.key.value += 'eve';
-    form.elements.value.value = 'first';
-    form.requestSubmit();
-  }`);
+  await typeInto(page, '[name=key]', 'eve');
+  await typeInto(page, 'textarea', 'first');
+  await press(page, 'Save');
+  await page.waitFor(`location.hash.endsWith('eve')`);
   await page.waitForText(/eve[^]*first/);
   assert.equal(await kv.get('users/eve'), 'first');
   await page.evaluate('history.back()');
-  await page.waitForText(/This key does not exist/);
+  await page.waitForText(/This key has been deleted/);
   await kv.delete('users/eve');
 
   await page.evaluate(`{
@@ -173,17 +171,12 @@ test('the Keys page browses, searches and edits keys, shows their history, and d
   await waitUntil('the file is downloaded', () => existsSync(`${downloads}/old.csv`));
   assert.match(readFileSync(`${downloads}/old.csv`, 'utf8'), /^"old\/100","'=1\+1","","","",""\r$/m);
   await clickButton(page, 'Delete folder');
-  await page.waitForText(/To delete 101 keys, type old\//);
+  await page.waitForText(/Delete 101 keys in old\/\?[^]*type old\//);
   await saveScreenshot(page, 'keys-folder');
   await kv.set('old/7', 'new');
-  assert.equal(await page.evaluate(`document.querySelector('.folder-menu .danger').disabled`), true);
-  await page.evaluate(`{
-    const name = document.querySelector('.folder-menu input');
-    name.value = 'old/';
-    name.dispatchEvent(new Event('input', { bubbles: true }));
-  }`);
-  await page.waitFor(`!document.querySelector('.folder-menu .danger').disabled`);
-  await clickButton(page, 'Delete 101 keys');
+  assert.equal(await page.evaluate(`document.querySelector('dialog .danger').disabled`), true);
+  await typeInto(page, 'dialog input', 'old/');
+  await press(page, 'Delete 101 keys');
   await page.waitForText(/Deleted 100 of 101 keys\. Kept 1 key that was created or modified after the count\./);
   assert.equal(await kv.get('old/7'), 'new');
   await clickButton(page, 'All keys');

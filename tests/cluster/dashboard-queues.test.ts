@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { PermanentError, connect, text } from '@distrokv/kv';
 import { Browser } from '../support/browser.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { clickButton, saveScreenshot } from '../support/dashboard.ts';
+import { checkBothWidths, clickButton, press, saveScreenshot, typeInto } from '../support/dashboard.ts';
 import { HANG_MS, waitUntil } from '../support/wait.ts';
 
 const MARKUP = '<img src onerror=alert(1)>';
@@ -33,7 +33,7 @@ test('the dashboard shows queues and retries dead jobs, opens folder chains, and
   await saveScreenshot(page, 'queues');
   await page.evaluate(`document.querySelector('tbody a').click()`);
   await page.waitForText(
-    /no mailbox c[^]*no mailbox b[^]*é\/<img.*\s+Priority 2\s+1 attempt\s+Died at .*\s+no mailbox <img src onerror=alert\(1\)>\\u\{202e\}/,
+    /no mailbox c[^]*no mailbox b[^]*é\/<img.*\s+Priority 2\s+1 attempt\s+Died at .*\s+no mailbox <img src onerror=alert\(1\)>\\u202e/,
   );
   await page.evaluate(`document.querySelector('[aria-label="Dead jobs"] li:last-child summary').click()`);
   await page.waitForText(/\n<img src onerror=alert\(1\)>\s+PermanentError: no mailbox[^]*dashboard-queues\.test/);
@@ -42,15 +42,15 @@ test('the dashboard shows queues and retries dead jobs, opens folder chains, and
 
   await clickButton(page, 'Pause');
   await page.waitForText(/The queue is paused/);
-  await clickButton(page, 'Retry');
+  await press(page, 'Retry');
   await page.waitForText(/2\s+Waiting[^]*2\s+Dead/);
-  await clickButton(page, 'Retry all');
+  await press(page, 'Retry all');
   await clickButton(page, 'Retry them');
   await page.waitForText(/4\s+Waiting[^]*No dead jobs/);
   const [first, second] = await Promise.all(ids.map((id) => mails.get(id)));
   assert.deepEqual([first?.state, first?.priority, first?.value, (await mails.counts()).paused], ['waiting', 2, MARKUP, true]);
   assert.deepEqual([second?.state, second?.value], ['waiting', large]);
-  await clickButton(page, 'Resume');
+  await press(page, 'Resume');
 
   await using _worker = mails.work(() => undefined, { concurrency: 10 });
   const stop = new AbortController();
@@ -96,7 +96,7 @@ test("the dashboard shows a dead job's group, and retries it at the end of that 
   await page.waitForText(/Dead jobs[^]*Group é\/%2F<img src onerror=alert\(1\)>\s+1 attempt[^]*no account/);
   assert.equal(await page.evaluate('document.querySelectorAll("main img").length'), 0);
   await saveScreenshot(page, 'queue-group');
-  await clickButton(page, 'Retry');
+  await press(page, 'Retry');
   await page.waitForText(/3\s+Waiting[^]*No dead jobs/);
 
   assert.equal((await events.get(id))?.group, group);
@@ -131,7 +131,7 @@ test('"Retry all" keeps the order of each group, whatever the IDs of its jobs ar
     await page.waitForText(new RegExp(`Page ${number}`));
   }
   await page.waitForText(/Dead jobs[^]*\n98\s+Group descending IDs[^]*\n99\s+Group descending IDs/);
-  await clickButton(page, 'Retry all');
+  await press(page, 'Retry all');
   await clickButton(page, 'Retry them');
   await page.waitForText(/52\s+Waiting[^]*No dead jobs/);
 
@@ -167,11 +167,8 @@ test('the dashboard lists every state in pages, names the job that blocks a grou
   );
 
   const page = await browser.open(`http://${cluster.endpoint(0)}/#queues/hooks`);
-  const click = async (section: string, label: string): Promise<void> => {
-    const button = `[...document.querySelectorAll('[aria-label="${section}"] button')].find((each) => each.textContent === '${label}')`;
-    await page.waitFor(`${button} !== undefined`);
-    await page.evaluate(`${button}.click()`);
-  };
+  const click = (section: string, label: string): Promise<unknown> => press(page, label, `[aria-label="${section}"]`);
+  const cancelFirst = (section: string): Promise<unknown> => click(section, 'Cancel job').then(() => press(page, 'Delete the job'));
   await page.waitForText(/No job is running\. Group acme<img src onerror=alert\(1\)> waits for the retry of job blocker\./);
   await page.waitForText(/Delayed jobs[^]*blocker\s+Group acme<img.*\s+1 attempt\s+Next attempt at .*\s+503 from acme/);
   await page.waitForText(/follower-10\s+Group acme.*\s+No attempts\s+Due since[^]*follower-19[^]*Page 1/);
@@ -179,20 +176,57 @@ test('the dashboard lists every state in pages, names the job that blocks a grou
   await saveScreenshot(page, 'queue-blocked');
   await click('Waiting jobs', 'Next');
   await page.waitForText(/Waiting jobs\s+Highest priority first\.\s+follower-20[^]*follower-21[^]*Page 2/);
-  for (const label of ['Cancel job', 'Keep it', 'Previous']) await click('Waiting jobs', label);
+  await click('Waiting jobs', 'Cancel job');
+  await press(page, 'Cancel');
+  await click('Waiting jobs', 'Previous');
   await page.waitForText(/Waiting jobs\s+Highest priority first\.\s+follower-10/);
-  for (const label of ['Cancel job', 'Delete the job']) await click('Waiting jobs', label);
+  await cancelFirst('Waiting jobs');
   await page.waitForText(/Waiting jobs\s+Highest priority first\.\s+follower-11/);
 
   const running = await hooks.send('hangs', { group: 'other' });
-  await page.waitForText(new RegExp(`Running jobs\\s+By ID\\.\\s+${running}\\s+Group other\\s+Attempt 1`));
-  for (const label of ['Cancel job', 'Delete the job']) await click('Running jobs', label);
+  await page.waitForText(
+    new RegExp(`Running jobs\\s+By ID\\.\\s+${running}\\s+Group other\\s+Attempt 1\\s+Due since .* \\([\\d.]+\\s\\w+\\)`),
+  );
+  await cancelFirst('Running jobs');
   await waitUntil('the handler has been aborted', async () => ran.includes(running));
   assert.equal(holds, 1);
-  for (const label of ['Cancel job', 'Delete the job']) await click('Blocked groups', label);
+  await cancelFirst('Blocked groups');
   await page.waitForText(/The queue has no unfinished jobs/);
   assert.deepEqual(ran, [running, ...Array.from({ length: 11 }, (_, i) => `follower-${11 + i}`)]);
   assert.equal(await kv.count({ prefix: 'hooks/' }), 0);
+});
+
+test('every queue is listed, a wrong name is no queue, and a job is found by its value', { timeout: HANG_MS }, async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  await Promise.all(Array.from({ length: 250 }, (_, i) => kv.queue(`customers/${100 + i}`, text).send('invoice')));
+  await Promise.all(Array.from({ length: 500 }, (_, i) => kv.set(`users/${i}/name`, '')));
+  const outbox = kv.queue('users/499/é/outbox', text);
+  await Promise.all(Array.from({ length: 300 }, (_, i) => outbox.send(i === 280 ? '{"to":"Müller"}' : 'Meier', { id: `mail-${i}` })));
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#queues`);
+  await page.waitForText(/251 queues\.[^]*customers\/149\s+1\b[^]*1 to 50 of 251/);
+  await press(page, 'Next');
+  await page.waitForText(/customers\/150[^]*51 to 100 of 251/);
+  await checkBothWidths(page, 'queues-many');
+  await typeInto(page, '[type=search]', 'customers/100/\n');
+  assert.doesNotMatch(await page.waitForText(/customers\/100\/\s+No such queue\./), /Pause/);
+  await page.evaluate('history.back()');
+  await typeInto(page, '[type=search]', 'outbox');
+  await page.waitFor(`document.querySelectorAll('tbody tr').length === 1`);
+  await page.pressEnter();
+
+  await typeInto(page, '[name=text]', 'MÜLLER\n');
+  await page.waitForText(/Found 1 of 300 jobs\.\s+mail-280/);
+  await page.evaluate(`document.querySelector('[aria-label="Found jobs"] summary').click()`);
+  await page.waitForText(/"to": "Müller"/);
+  await checkBothWidths(page, 'queue-search');
+  await press(page, 'Cancel job', '[aria-label="Found jobs"]');
+  await press(page, 'Delete the job');
+  await page.waitForText(/Job mail-280 was deleted\./);
+  assert.deepEqual([await outbox.get('mail-280'), (await outbox.counts()).waiting], [undefined, 299]);
 });
 
 test('the dashboard shows the steps of a job, and runs, retries and cancels it', { timeout: HANG_MS }, async (t) => {

@@ -6,20 +6,11 @@ import { test } from 'node:test';
 import { createAuthClient, createClient, keyspb } from '@distrokv/client';
 import { Browser, type Page } from '../support/browser.ts';
 import { Distrokv, TestCluster } from '../support/cluster.ts';
-import { clickButton, saveScreenshot } from '../support/dashboard.ts';
+import { clickButton, saveScreenshot, signIn } from '../support/dashboard.ts';
 import { HANG_MS } from '../support/wait.ts';
 
 const PASSWORD = 'correct horse';
 const HOUR_MS = 3_600_000;
-
-async function signIn(page: Page, name: string): Promise<void> {
-  await page.waitForText(/Sign in required/);
-  await page.evaluate(`{
-    const form = document.querySelector('.sign-in');
-    [form.elements.name.value, form.elements.password.value] = ${JSON.stringify([name, PASSWORD])};
-    form.requestSubmit();
-  }`);
-}
 
 /** Returns the text of the file, and suppresses its download. */
 async function exportAs(page: Page, format: string): Promise<string> {
@@ -59,7 +50,7 @@ test('a tenant lands on its keys and limits, exports TTLs, finds its locks and s
   await using _lock = await root.lock('shop/z-report');
 
   const page = await browser.open(`http://${cluster.endpoint(0)}/`);
-  await signIn(page, 'shop');
+  await signIn(page, 'shop', PASSWORD);
   const landing =
     /Keys\s+Live\s+Queues\s+Usage\s+Cluster\s+connected to \S+\s+shop\s+Sign out[^]*of 256 MiB[^]*500 requests per second[^]*z-report/;
   await page.waitForText(landing);
@@ -92,7 +83,7 @@ test('a tenant lands on its keys and limits, exports TTLs, finds its locks and s
   await page.waitFor('location.hash === "#keys/shop/"');
 
   await page.load(() => clickButton(page, 'Sign out'));
-  await signIn(page, 'root');
+  await signIn(page, 'root', PASSWORD);
   await page.waitForText(/Storage[^]*root\s+Sign out[^]*Manage members[^]*Full or nearly full quotas[^]*bank\/\s+1 of 1 keys\s+100 %/);
   await saveScreenshot(page, 'root-cluster');
 });

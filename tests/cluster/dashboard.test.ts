@@ -90,6 +90,7 @@ test('the dashboard shows the leader, a failover and the loss of quorum', async 
   await page.waitForText(new RegExp(`n${other + 1} is unreachable\\.\\s+This status is .* old`));
   await page.emulate({ width: 400 });
   assert.equal(await page.evaluate('document.documentElement.scrollWidth <= innerWidth'), true);
+  await page.waitForText(new RegExp(`disconnected from n${other + 1}`));
   await saveScreenshot(page, 'all-gone');
 
   await page.evaluate('location.hash = "#keys"');

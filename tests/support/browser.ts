@@ -1,25 +1,27 @@
 // Drives the installed Chromium through puppeteer-core. Tests pass expressions as text, because they compile without the
 // types of the DOM.
 import { existsSync } from 'node:fs';
-import puppeteer, { type Browser as Chromium, type CDPSession, type Page as Tab } from 'puppeteer-core';
+import puppeteer, { type Browser as Chromium, type CDPSession, type KeyInput, type LaunchOptions, type Page as Tab } from 'puppeteer-core';
 import { waitUntil } from './wait.ts';
 
 const executables = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'];
 /** Only a hang reaches this limit, even on a loaded machine. */
 const TIMEOUT_MS = 180_000;
 
+export type BrowserOptions = Pick<LaunchOptions, 'acceptInsecureCerts' | 'env' | 'userDataDir'>;
+
 export class Browser {
   readonly #chromium: Promise<Chromium>;
 
   /** Launches Chromium, or returns undefined if it is not installed. */
-  static start(): Browser | undefined {
+  static start(options: BrowserOptions = {}): Browser | undefined {
     const executable = executables.find((file) => existsSync(file));
-    return executable === undefined ? undefined : new Browser(executable);
+    return executable === undefined ? undefined : new Browser(executable, options);
   }
 
-  private constructor(executablePath: string) {
+  private constructor(executablePath: string, options: BrowserOptions) {
     const args = ['--no-sandbox', '--disable-gpu', '--disable-component-update'];
-    this.#chromium = puppeteer.launch({ executablePath, args, pipe: true, defaultViewport: null, timeout: TIMEOUT_MS });
+    this.#chromium = puppeteer.launch({ executablePath, args, pipe: true, defaultViewport: null, timeout: TIMEOUT_MS, ...options });
   }
 
   /** Calls a method of the DevTools protocol. Its effect lasts as long as the browser. */
@@ -102,6 +104,16 @@ export class Page {
   /** Types into the element that has the focus. */
   type(text: string): Promise<void> {
     return this.#tab.keyboard.type(text);
+  }
+
+  pressKey(key: KeyInput): Promise<void> {
+    return this.#tab.keyboard.press(key);
+  }
+
+  /** Clicks with the mouse. `number` is 2 for the second click of a double click. */
+  async clickAt(x: number, y: number, number = 1): Promise<void> {
+    for (const type of ['mousePressed', 'mouseReleased'] as const)
+      await this.#session.send('Input.dispatchMouseEvent', { type, x, y, button: 'left', clickCount: number });
   }
 
   pressEnter(): Promise<void> {

@@ -2,8 +2,8 @@
 import { h, type JSX } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { type Viewer, homeFolder, isTenant } from './access.ts';
-import type { Connection, ConnectionView } from './connection.ts';
-import { displayText, toBase64 } from './keys/bytes.ts';
+import { displayString } from './bytes/names.ts';
+import type { ClusterState, Connection, ConnectionView } from './connection.ts';
 import { formatFragment, useFragment } from './keys/key-location.ts';
 import type { PageProps } from './page-props.ts';
 import { type Page, pages, tenantPages } from './pages.ts';
@@ -73,16 +73,18 @@ function NavBar({ page, view, connection }: NavBarProps): JSX.Element {
     { class: 'bar' },
     h('b', {}, h('svg', { width: 20, height: 18, 'aria-hidden': 'true' }, h('path', { d: logo, fill: 'currentColor' })), 'DistroKV'),
     h('nav', { 'aria-label': 'Pages' }, view.state !== 'sign-in' && links),
-    view.state === 'open' && h('small', {}, describeSource(view)),
-    viewer.account && h('span', { class: 'user' }, displayText(toBase64(viewer.account.name))),
-    // A user who is identified by a client certificate has no token to discard.
-    viewer.account && connection.isSignedIn && h('button', { type: 'button', onClick: () => connection.signOut() }, 'Sign out'),
+    view.state === 'open' && h(Source, view),
+    viewer.account && h('span', { class: 'user' }, displayString(viewer.account.name)),
+    viewer.account && h('button', { type: 'button', onClick: () => connection.signOut() }, 'Sign out'),
     h(ThemeToggle, {}),
   );
 }
 
-function describeSource({ history: { from, readOnly } }: Extract<ConnectionView, { state: 'open' }>): string {
-  return `connected to ${from}${readOnly === undefined ? '' : `, read-only: ${readOnly}`}`;
+function Source({ history: { from, readOnly }, unreachableMs }: ClusterState): JSX.Element {
+  if (unreachableMs !== undefined) return h('small', { class: 'danger', role: 'status' }, `disconnected from ${from}`);
+  return readOnly === undefined
+    ? h('small', {}, `connected to ${from}`)
+    : h('small', { class: 'read-only' }, `connected to ${from}, read-only: ${readOnly}`);
 }
 
 const THEME_STORAGE_KEY = 'distrokv-theme';

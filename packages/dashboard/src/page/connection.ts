@@ -12,6 +12,7 @@ import {
   type StatusEvent,
   type WriteResponse,
 } from '@distrokv/pictures';
+import { CallError, errorOfServer, hasKind } from './call-error.ts';
 import { entryHeaders } from './entry-key.ts';
 import { fromBytes } from './keys/bytes.ts';
 
@@ -24,6 +25,8 @@ const TOKEN_STORAGE_KEY = 'distrokv-token';
 const RETRY_MS = 1_000;
 /** The member is shown as unreachable after this long without an event. */
 const UNREACHABLE_AFTER_MS = 2_000;
+/** A proxy can keep a stream open after the member has gone, so a silent one is opened again after this long. */
+const REOPEN_AFTER_MS = 15_000;
 
 export interface ClusterState {
   readonly history: StatusHistory;
@@ -51,6 +54,7 @@ export class Connection {
   #token = sessionStorage.getItem(TOKEN_STORAGE_KEY) ?? undefined;
   #streamAbort = new AbortController();
   #lastEventMs = performance.now();
+  #openedMs = 0;
 
   constructor() {
     document.addEventListener('visibilitychange', () => this.#restartStream());
@@ -58,25 +62,34 @@ export class Connection {
     this.#restartStream();
   }
 
-  /** Calls a unary method of the JSON gateway as the signed-in user. Throws an Error with the server's message. */
+  /** Calls a unary method of the JSON gateway as the signed-in user. Throws a CallError. */
   call<T>(method: string, request: object): Promise<T> {
     return this.#post(`v3/${method}`, request);
   }
 
-  async #post<T>(name: string, request: object): Promise<T> {
-    const json = JSON.stringify(request, (_, value: unknown) => (value instanceof Uint8Array ? fromBytes(value) : value));
-    const pending = fetch(`/dashboard/${name}`, { method: 'POST', headers: this.#headers, body: json });
-    const response = await pending.catch((cause: unknown) => {
-      throw new Error(`${this.#history?.from ?? 'This member'} is unreachable.`, { cause });
+  /** Like `call`, for a method that changes something. Its error says if the change may have been applied all the same. */
+  change<T>(method: string, request: object): Promise<T> {
+    return this.call<T>(method, request).catch((cause: unknown) => {
+      if (!hasKind(cause, 'unanswered')) throw cause;
+      throw new CallError('unanswered', `${cause.message} The change may or may not have been applied.`, { cause });
     });
-    // The token has expired. The stream's rejection brings up the sign-in form.
-    if (response.status === 401 && this.view.state === 'open') this.#restartStream();
-    const body = (await response.json()) as T & { message?: string };
-    if (!response.ok) throw new Error(body.message ?? `the server responded with HTTP status ${response.status}`);
-    return body;
   }
 
-  /** Yields the responses of a streaming method until `signal` aborts. Throws an Error with the server's message. */
+  async #post<T>(name: string, request: object): Promise<T> {
+    const json = JSON.stringify(request, (_, value: unknown) => (value instanceof Uint8Array ? fromBytes(value) : value));
+    const fail = (cause: unknown): never => {
+      throw new CallError('unanswered', `${this.#history?.from ?? 'This member'} is unreachable.`, { cause });
+    };
+    // A range with a limit would otherwise count the keys after it, for each page of a scan.
+    const headers = { ...this.#headers, 'grpc-metadata-count': 'none' };
+    const response = await fetch(`/dashboard/${name}`, { method: 'POST', headers, body: json }).catch(fail);
+    // The token has expired. The stream's rejection brings up the sign-in form.
+    if (response.status === 401 && this.view.state === 'open') this.#restartStream();
+    if (!response.ok) throw await readError(response).catch(fail);
+    return (await response.json().catch(fail)) as T;
+  }
+
+  /** Yields the responses of a streaming method until `signal` aborts. Throws like `get`. */
   async *stream<T>(method: string, request: object, signal: AbortSignal): AsyncGenerator<T, void> {
     const response = await fetch(`/dashboard/v3/${method}`, {
       method: 'POST',
@@ -84,26 +97,20 @@ export class Connection {
       body: JSON.stringify(request),
       signal,
     });
-    if (!response.ok || !response.body) {
-      const { error, message } = (await response.json()) as { error?: { message?: string }; message?: string };
-      throw new Error(error?.message ?? message ?? `the server responded with HTTP status ${response.status}`);
-    }
+    if (!response.ok || !response.body) throw await readError(response);
     for await (const lines of readLines(response.body)) {
       for (const line of lines) {
         const { result, error } = JSON.parse(line) as { result?: T; error?: { message?: string } };
-        if (result === undefined) throw new Error(error?.message ?? 'the server closed the stream');
+        if (result === undefined) throw errorOfServer(error?.message ?? 'The member has closed the stream');
         yield result;
       }
     }
   }
 
-  /**
-   * Fetches the JSON at `/dashboard/NAME`. Throws an Error with the server's message, or a TypeError if the member is
-   * unreachable.
-   */
+  /** Fetches the JSON at `/dashboard/NAME`. Throws a CallError, or a TypeError if the member is unreachable. */
   async get<T>(name: string): Promise<T> {
     const response = await fetch(`/dashboard/${name}`, { headers: this.#headers });
-    if (!response.ok) throw new Error(await readError(response));
+    if (!response.ok) throw await readError(response);
     return (await response.json()) as T;
   }
 
@@ -125,6 +132,10 @@ export class Connection {
     location.replace(location.pathname);
   }
 
+  get isReadOnly(): boolean {
+    return this.#history?.readOnly !== undefined;
+  }
+
   get isSignedIn(): boolean {
     return this.#token !== undefined;
   }
@@ -136,6 +147,7 @@ export class Connection {
   #restartStream(): void {
     this.#streamAbort.abort();
     this.#streamAbort = new AbortController();
+    this.#openedMs = performance.now();
     if (!document.hidden) void this.#runStream(this.#streamAbort.signal);
   }
 
@@ -145,14 +157,14 @@ export class Connection {
       try {
         const response = await fetch('/dashboard/stream', { headers: this.#headers, signal });
         if (response.status === 401) {
-          const reason = this.#token === undefined ? '' : await readError(response);
+          const reason = this.#token === undefined ? '' : (await readError(response)).message;
           this.#token = undefined;
           sessionStorage.removeItem(TOKEN_STORAGE_KEY);
           this.#setView({ state: 'sign-in', reason });
           return;
         }
         if (response.ok && response.body) await this.#read(response.body);
-        else if (this.view.state !== 'open') this.#setView({ state: 'refused', reason: await readError(response) });
+        else if (this.view.state !== 'open') this.#setView({ state: 'refused', reason: (await readError(response)).message });
       } catch {
         // The member is unreachable. `#checkLiveness` reports that.
       }
@@ -221,8 +233,9 @@ export class Connection {
   /** Marks the member as unreachable if no event has arrived recently. */
   #checkLiveness(): void {
     const unreachableMs = performance.now() - this.#lastEventMs;
-    if (this.view.state === 'open' && !document.hidden && unreachableMs > UNREACHABLE_AFTER_MS)
-      this.#setView({ ...this.view, unreachableMs });
+    if (this.view.state !== 'open' || document.hidden || unreachableMs <= UNREACHABLE_AFTER_MS) return;
+    this.#setView({ ...this.view, unreachableMs });
+    if (Math.min(unreachableMs, performance.now() - this.#openedMs) > REOPEN_AFTER_MS) this.#restartStream();
   }
 
   #setView(view: ConnectionView): void {
@@ -242,11 +255,14 @@ async function* readLines(body: ReadableStream<Uint8Array>): AsyncGenerator<read
   }
 }
 
-async function readError(response: Response): Promise<string> {
-  const text = await response.text();
+async function readError(response: Response): Promise<CallError> {
+  const [text, { status }] = [await response.text(), response];
   try {
-    return (JSON.parse(text) as { error: string }).error;
+    const { error, message } = JSON.parse(text) as { error?: string | { message: string }; message?: string };
+    return errorOfServer(message ?? (typeof error === 'object' ? error.message : (error as string)), status);
   } catch {
-    return text;
+    // The member explains in plain text why it refuses a host or an origin, whereas a proxy responds with a page of its own.
+    const isPlain = response.headers.get('content-type')?.startsWith('text/plain') === true;
+    return errorOfServer(isPlain ? text.trim() : `The request failed with HTTP status ${status}`, status);
   }
 }

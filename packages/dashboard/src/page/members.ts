@@ -3,37 +3,19 @@
 import { sortByName, formatList, type MemberStatus, roleOf } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { type Actions, type Work, useActions } from './action.ts';
 import type { PageProps } from './page-props.ts';
-import { errorMessage } from './text.ts';
 
 export function Members({ state, connection }: PageProps): JSX.Element {
   const [isOpen, setOpen] = useState(false);
-  const [message, setMessage] = useState<JSX.Element | string>('');
-  const { history, status } = state;
-  const canTransferLeadership = status.members.some((member) => member.name === history.from && roleOf(member) === 'leader');
-  /** Sends the request once, without retrying, and shows the outcome. */
-  const submitChange = (method: string, request: object, successMessage: string): void => {
-    setMessage('Applying…');
-    connection.call(method, request).then(
-      () => setMessage(successMessage),
-      (error: unknown) => setMessage(errorMessage(error)),
-    );
-  };
-  const add = async (event: SubmitEvent): Promise<void> => {
-    event.preventDefault();
-    const form = event.target as HTMLFormElement;
+  const actions = useActions();
+  const add = actions.submit(async (_, form) => {
     const url = new FormData(form).get('url') as string;
-    try {
-      const { members } = await connection.call<{ members: readonly ListedMember[] }>('cluster/member/add', {
-        peerURLs: [url],
-        isLearner: true,
-      });
-      setMessage(h(StartInstructions, { url, members }));
-      form.reset();
-    } catch (error) {
-      setMessage(errorMessage(error));
-    }
-  };
+    const request = { peerURLs: [url], isLearner: true };
+    const { members } = await connection.change<{ members: readonly ListedMember[] }>('cluster/member/add', request);
+    form.reset();
+    return h(StartInstructions, { url, members });
+  });
   const button = h('button', { type: 'button', 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) }, 'Manage members');
   if (!isOpen) return h('div', { class: 'members' }, button);
   return h(
@@ -43,47 +25,64 @@ export function Members({ state, connection }: PageProps): JSX.Element {
     h(
       'ul',
       {},
-      sortByName(status.members).map((member) =>
-        h('li', { key: member.id }, h('strong', {}, member.name), h(Actions, { member, canTransferLeadership, submitChange })),
-      ),
+      sortByName(state.status.members).map((member) => h(MemberRow, { key: member.id, state, connection, member, actions })),
     ),
     h(
       'form',
-      { onSubmit: (event: SubmitEvent) => void add(event) },
+      { onSubmit: add },
       h(
         'label',
         {},
         'Peer URL of the new member',
         h('input', { name: 'url', type: 'url', required: true, placeholder: 'http://10.0.0.14:2380' }),
       ),
-      h('button', { type: 'submit' }, 'Add as learner'),
+      h('button', { type: 'submit', 'aria-disabled': actions.isBusy }, 'Add as learner'),
     ),
-    h('p', { role: 'status' }, message),
+    actions.status,
   );
 }
 
-interface ActionsProps {
-  readonly member: MemberStatus;
-  /** Whether the connected member is the leader. Only the leader can transfer leadership. */
-  readonly canTransferLeadership: boolean;
-  readonly submitChange: (method: string, request: object, successMessage: string) => void;
-}
-
-function Actions({ member, canTransferLeadership, submitChange }: ActionsProps): JSX.Element[] {
+function MemberRow({
+  state,
+  connection,
+  member,
+  actions,
+}: PageProps & { readonly member: MemberStatus; readonly actions: Actions }): JSX.Element {
   const { name, id, isVoter } = member;
   const ID = BigInt(`0x${id}`).toString();
-  const [isConfirmed, setConfirmed] = useState(false);
-  const action = (text: string, onClick: () => void): JSX.Element => h('button', { type: 'button', onClick }, text);
-  const remove = (): void => submitChange('cluster/member/remove', { ID }, `${name} was removed from the cluster.`);
-  return [
-    ...(isVoter
-      ? []
-      : [action('Promote to voter', () => submitChange('cluster/member/promote', { ID }, `${name} is now a voting member.`))]),
-    ...(isVoter && roleOf(member) === 'follower' && canTransferLeadership
-      ? [action('Make leader', () => submitChange('maintenance/transfer-leadership', { targetID: ID }, `${name} is now the leader.`))]
-      : []),
-    isConfirmed ? action(`Remove ${name} permanently`, remove) : action('Remove', () => setConfirmed(true)),
-  ];
+  const leader = state.status.members.find((each) => roleOf(each) === 'leader');
+  const promote: Work = () => connection.change('cluster/member/promote', { ID }).then(() => `${name} is now a voting member.`);
+  const lead: Work = async () => {
+    if (leader !== undefined && leader.name !== state.history.from) return h(TransferInstructions, { leader, id });
+    await connection.change('maintenance/transfer-leadership', { targetID: ID });
+    return `${name} is now the leader.`;
+  };
+  const remove: Work = async (run) => {
+    const detail = 'This cannot be undone. The member stops, and can come back only as a new member with an empty data directory.';
+    await run.ask({ title: `Remove ${name} from the cluster?`, detail, agree: `Remove ${name} permanently` });
+    await connection.change('cluster/member/remove', { ID });
+    return `${name} was removed from the cluster.`;
+  };
+  return h(
+    'li',
+    {},
+    h('strong', {}, name),
+    !isVoter && actions.button('Promote to voter', promote),
+    isVoter && roleOf(member) === 'follower' && actions.button('Make leader', lead),
+    actions.button('Remove', remove),
+  );
+}
+
+/** As in etcd, only the leader accepts the request to transfer its leadership. */
+function TransferInstructions({ leader: { name, clientUrls }, id }: { readonly leader: MemberStatus; readonly id: string }): JSX.Element {
+  return h(
+    'span',
+    {},
+    'Only the leader can hand over its leadership. Do this in ',
+    h('a', { href: clientUrls[0] }, `the dashboard of ${name}`),
+    ', or run ',
+    h('code', {}, `distrokv move-leader ${id} --endpoints ${clientUrls.join()}`),
+  );
 }
 
 interface ListedMember {

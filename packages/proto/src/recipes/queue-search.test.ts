@@ -1,41 +1,53 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { encodeRecord } from './queue-records.ts';
-import { type FolderSource, findQueues } from './queue-search.ts';
+import { EMPTY, compareBytes, equalBytes, utf8 } from '@distrokv/base';
+import type { QueueReader } from './queue-reading.ts';
+import { findQueues, isQueue } from './queue-search.ts';
 
-const REASON = encodeRecord({ message: '', stack: '', timeMs: 0, attempts: 1, lane: '' });
+const REASON = JSON.stringify({ message: '', stack: '', timeMs: 0, attempts: 1, lane: '' });
+const SCHEDULE = '{"cron":"@daily","timeZone":"UTC","priority":0,"nextMs":1}\nvalue';
 
-const SCHEDULE = new TextEncoder().encode('{"cron":"@daily","timeZone":"UTC","priority":0,"nextMs":1}\nvalue');
-
-/** Only keys that end with `reason/x` or `schedule/x` have the values that a queue writes there. */
-function sourceOf(keys: readonly string[]): FolderSource {
-  const under = (prefix: string): string[] => keys.filter((key) => key.startsWith(prefix));
-  const nameIn = (folder: string, key: string): string => key.slice(folder.length, key.indexOf('/', folder.length) + 1 || undefined);
-  return {
-    list: async (folder) => ({ names: [...new Set(under(folder).map((key) => nameIn(folder, key)))], isComplete: true }),
-    firstKey: async (prefix) => under(prefix)[0],
-    value: async (key) => (key.endsWith('reason/x') ? REASON : key.endsWith('schedule/x') ? SCHEDULE : encodeRecord({ cron: '@daily' })),
+/** Only the value `leased` has a lease. */
+function readerOf(values: Readonly<Record<string, string>>): QueueReader {
+  const pairs = Object.entries(values)
+    .map(([key, value]) => ({ key: utf8(key), value: utf8(value), lease: BigInt(value === 'leased') }))
+    .map((pair) => ({ ...pair, createRevision: 1, modRevision: 1, version: 1 }))
+    .sort((a, b) => compareBytes(a.key, b.key));
+  return async ({ key, rangeEnd }, { limit = Infinity, keysOnly = false } = {}) => {
+    const isBeforeEnd = (each: Uint8Array): boolean => equalBytes(rangeEnd, Uint8Array.of(0)) || compareBytes(each, rangeEnd) < 0;
+    const all = pairs.filter((pair) =>
+      rangeEnd.length === 0 ? equalBytes(pair.key, key) : compareBytes(pair.key, key) >= 0 && isBeforeEnd(pair.key),
+    );
+    const kvs = all.slice(0, limit).map((pair) => (keysOnly ? { ...pair, value: EMPTY } : pair));
+    return { header: undefined, kvs, more: all.length > limit, count: all.length };
   };
 }
 
-test('queues are found beside a large folder, and similar folders are not taken for queues', async () => {
-  const users = Array.from({ length: 1000 }, (_, i) => `users/${i}/todo/groceries`);
-  const queues = ['mails/todo/000000000000001/a', 'mails/bulk/todo/p-1/000000000000001/a', `a/b/c/dead/${'0'.repeat(24)}`, 'z/paused'];
+test('every queue is found by any key that only a queue writes, and no other folder is', async () => {
+  const queues = {
+    mails: { 'todo/000000000000001/a': '', settings: '' },
+    'mails/bulk': { 'todo/p-1/000000000000001/a/todo/b': '' },
+    'mails/dead': { 'todo/g/000000000000001/0/ada/a': '' },
+    'a/b/c': { [`dead/${'0'.repeat(24)}`]: '' },
+    app: { 'schedule/x': SCHEDULE },
+    'app/schedule': { 'dead/x': '', 'reason/x': REASON },
+    'zzz/é/': { paused: '', other: '' },
+    limited: { window: '{"startMs":1,"used":1,"lease":"0"}' },
+    finished: { 'result/x': 'leased' },
+  };
+  const others = {
+    links: { 'dead/x': '' },
+    game: { 'dead/bob': '', 'reason/bob': 'fell', paused: 'true', window: '{}', 'result/bob': '3' },
+    shop: { 'schedule/nightly': '{"cron":"@daily"}' },
+    users: Object.fromEntries(Array.from({ length: 12_000 }, (_, i) => [`${i}/todo/groceries`, ''])),
+  };
+  const entries = Object.entries({ ...queues, ...others }).flatMap(([name, keys]) =>
+    Object.entries(keys).map(([key, value]) => [`${name}/${key}`, value] as const),
+  );
+  const read = readerOf(Object.fromEntries(entries));
   const found: string[] = [];
-  const source = sourceOf([...users, ...queues, 'links/dead/x', 'links/alive/y']);
-  const isComplete = await findQueues(source, '', (name) => found.push(name));
-  assert.deepEqual([found.sort(), isComplete], [['a/b/c', 'mails', 'mails/bulk', 'z'], false]);
-});
-
-test('a queue with a rate limit is found when it has only dead jobs', async () => {
-  const found: string[] = [];
-  await findQueues(sourceOf(['q/dead/x', 'q/reason/x', 'q/window', 'other/window']), '', (name) => found.push(name));
-  assert.deepEqual(found, ['q']);
-});
-
-test('a reason or a schedule identifies a queue among other keys, and the name of a folder does not', async () => {
-  const queues = ['mails/dead/x', 'mails/reason/x', 'mails/settings', 'app/schedule/dead/y', 'app/schedule/reason/x', 'cron/schedule/x'];
-  const found: string[] = [];
-  await findQueues(sourceOf([...queues, 'game/dead/bob', 'game/reason/bob', 'shop/schedule/nightly']), '', (name) => found.push(name));
-  assert.deepEqual(found.sort(), ['app/schedule', 'cron', 'mails']);
+  for await (const { names } of findQueues(read, EMPTY)) found.push(...names);
+  assert.deepEqual(found.sort(), Object.keys(queues).sort());
+  for (const name of Object.keys(queues)) assert.ok(await isQueue(read, name), name);
+  for (const name of [...Object.keys(others), 'mails/', 'mail', 'a/b', 'users/1', '']) assert.ok(!(await isQueue(read, name)), name);
 });

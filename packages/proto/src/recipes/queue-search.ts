@@ -1,76 +1,95 @@
-// Finds the queues in the store. A queue is not registered anywhere, so this looks for folders that have a queue's
-// subfolders. The search is bounded: it visits the likeliest folders first, and gives up after a fixed number.
-import { fromUtf8, utf8 } from '@distrokv/base';
+// Finds the queues of a store, and the jobs of a queue that contain a text.
+//
+// A queue is not registered anywhere, so the search reads every key, without its value. A name is a queue if a key under it has
+// a form that only a queue writes. A queue that is empty has no keys, and so cannot be told from a name that was never used.
+import { ByteSearch, EMPTY, equalBytes, fromUtf8, prefixEnd, successor, utf8 } from '@distrokv/base';
 import { isGeneratedId } from './queue-jobs.ts';
-import { QUEUE_FOLDERS, QueueKeys } from './queue-keys.ts';
-import { readFailure } from './queue-records.ts';
+import { type KeyRange, QueueKeys } from './queue-keys.ts';
+import { type QueuePair, type QueueReader, rangePages } from './queue-reading.ts';
+import { parseRecord, readFailure } from './queue-records.ts';
 
+const PAGE_KEYS = 10_000;
+/** A job's value can be as large as a request. */
+const VALUE_PAGES = { firstKeys: 10, mostKeys: 200, keysOnly: false } as const;
+/** It is the smallest key, and as the end of a range it means that there is none. */
+const ZERO = Uint8Array.of(0);
 const SCHEDULE_HEADER = /^(\{"steps":)?\{"cron":.*,"nextMs":\d+\}\}?\n/;
-const MAX_VISITED_FOLDERS = 300;
-const CONCURRENCY = 3;
-const QUEUE_ENTRIES = new Set([...QUEUE_FOLDERS.map((folder) => `${folder}/`), 'paused', 'window']);
-const LIKELY_NAME = /queue|job|task|work/i;
+const TELLING_FOLDERS = ['todo', 'dead', 'reason', 'schedule', 'result'] as const;
+/** It matches the slash after what may be a queue's name. */
+const AFTER_NAME = new RegExp(`/(?=(${TELLING_FOLDERS.join('|')})/|(paused|window)$)`, 'g');
 
-/** Its keys are binary strings, with one character per byte. */
-export interface FolderSource {
-  /** Lists the first page of a folder. The names do not include the folder, and those of subfolders end with a slash. */
-  list(folder: string): Promise<{ readonly names: readonly string[]; readonly isComplete: boolean }>;
-  firstKey(prefix: string): Promise<string | undefined>;
-  value(key: string): Promise<Uint8Array | undefined>;
+/** For the keys whose names prove nothing, whether a queue has written the pair. */
+const HAS_FORM: Readonly<Record<string, (pair: QueuePair) => boolean>> = {
+  reason: (pair) => readFailure(pair) !== undefined,
+  schedule: ({ value }) => SCHEDULE_HEADER.test(fromUtf8(value)),
+  result: ({ lease }) => lease !== 0n,
+  paused: ({ value }) => value.length === 0,
+  window: ({ value }) => parseRecord(value, { startMs: 0, used: 0 }) !== undefined,
+};
+
+export interface QueueSearchPage {
+  /** The queues that no earlier page had. */
+  readonly names: readonly string[];
+  readonly keyCount: number;
 }
 
-interface Candidate {
-  readonly folder: string;
-  /** Grows with the depth and the number of siblings, because a folder with many subfolders usually holds data. */
-  readonly cost: number;
+/** Yields the queues whose keys begin with `prefix`, once for each page of keys. */
+export function findQueues(read: QueueReader, prefix: Uint8Array): AsyncGenerator<QueueSearchPage, void, undefined> {
+  return scan(read, { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: prefixEnd(prefix) ?? ZERO }, PAGE_KEYS);
 }
 
-/**
- * Calls `onFound` with the name of each queue in the folder `root`, as a binary string. Resolves to whether it visited every
- * folder.
- */
-export async function findQueues(
-  source: FolderSource,
-  root: string,
-  onFound: (name: string) => void,
-  signal?: { readonly aborted: boolean },
-): Promise<boolean> {
-  const pending: Candidate[] = [{ folder: root, cost: 1 }];
-  let isComplete = true;
-  const visit = async ({ folder, cost }: Candidate): Promise<void> => {
-    const page = await source.list(folder);
-    const subfolders = page.names.filter((name) => name.endsWith('/'));
-    const isQueue = folder !== '' && (await looksLikeQueue(source, folder, page.names));
-    if (isQueue) onFound(folder.slice(0, -1));
-    isComplete &&= page.isComplete;
-    for (const name of subfolders.filter((each) => !isQueue || !QUEUE_ENTRIES.has(each)))
-      pending.push({ folder: folder + name, cost: LIKELY_NAME.test(folder + name) ? cost : cost * (subfolders.length + 1) });
+/** Whether `findQueues` would find this name. */
+export async function isQueue(read: QueueReader, name: string): Promise<boolean> {
+  const keys = new QueueKeys(name);
+  const singles = [keys.paused, keys.window].map((key) => ({ key, rangeEnd: successor(key) }));
+  for (const range of [...TELLING_FOLDERS.map((folder) => keys.range(folder)), ...singles])
+    for await (const { names } of scan(read, range, 1)) if (names.includes(name)) return true;
+  return false;
+}
+
+async function* scan(read: QueueReader, whole: KeyRange, firstKeys: number): AsyncGenerator<QueueSearchPage, void, undefined> {
+  const found = new Set<string>();
+  /** One value is read in each folder, so that a large folder named `result/` costs one request. */
+  const sampled = new Set<string>();
+  const isOfQueue = async (key: Uint8Array, text: string, name: string, kind: string): Promise<boolean> => {
+    if (kind === 'todo') return new QueueKeys(name).readTodo(key) !== undefined;
+    // Release 0.1.0 records no reason for a dead job, and runs only jobs with generated IDs.
+    if (kind === 'dead') return isGeneratedId(text.slice(`${name}/dead/`.length));
+    const sample = `${kind} ${text.slice(0, text.lastIndexOf('/'))}`;
+    if (sampled.has(sample)) return false;
+    const [pair] = (await read({ key, rangeEnd: EMPTY })).kvs;
+    if (pair !== undefined) sampled.add(sample);
+    return pair !== undefined && HAS_FORM[kind]?.(pair) === true;
   };
-  for (let visited = 0; pending.length > 0 && visited < MAX_VISITED_FOLDERS && signal?.aborted !== true; visited += CONCURRENCY) {
-    pending.sort((a, b) => a.cost - b.cost);
-    await Promise.all(pending.splice(0, CONCURRENCY).map(visit));
+  for await (const page of rangePages(read, whole, { firstKeys, mostKeys: PAGE_KEYS })) {
+    const names: string[] = [];
+    for (const { key } of page) {
+      const text = fromUtf8(key);
+      // A queue's name can contain the name of a folder, as in `app/schedule`, so the longest name comes first.
+      for (const { index, 1: folder, 2: single = '' } of [...text.matchAll(AFTER_NAME)].reverse()) {
+        const name = text.slice(0, index);
+        if (found.has(name)) break;
+        if (!equalBytes(utf8(text), key) || !(await isOfQueue(key, text, name, folder ?? single))) continue;
+        found.add(name);
+        names.push(name);
+        break;
+      }
+    }
+    yield { names, keyCount: page.length };
   }
-  return isComplete && pending.length === 0;
 }
 
-async function looksLikeQueue(source: FolderSource, folder: string, entries: readonly string[]): Promise<boolean> {
-  const firstKeyIn = async (entry: string): Promise<string | undefined> =>
-    entries.includes(entry) ? source.firstKey(folder + entry) : undefined;
-  const firstValueIn = async (entry: string): Promise<Uint8Array | undefined> => {
-    const key = await firstKeyIn(entry);
-    return key === undefined ? undefined : source.value(key);
-  };
-  if (entries.includes('todo/')) {
-    const first = await firstKeyIn('todo/');
-    if (first === undefined || new QueueKeys(folder.slice(0, -1)).readTodo(utf8(first)) !== undefined) return true;
-  }
-  const reason = await firstValueIn('reason/');
-  if (reason !== undefined && readFailure({ value: reason }) !== undefined) return true;
-  const schedule = await firstValueIn('schedule/');
-  if (schedule !== undefined && SCHEDULE_HEADER.test(fromUtf8(schedule))) return true;
-  // The remaining keys have no form of their own, so they count only in a folder that has nothing else.
-  if (entries.includes('todo/') || !entries.every((entry) => QUEUE_ENTRIES.has(entry))) return false;
-  if (entries.includes('result/') || entries.includes('paused')) return true;
-  // Release 0.1.0 records no reason, and runs only jobs with generated IDs.
-  return isGeneratedId((await firstKeyIn('dead/'))?.slice(`${folder}dead/`.length) ?? '');
+/** Yields the IDs of the unfinished and dead jobs whose values contain `text` in any case, once for each page of jobs. */
+export async function* findJobIds(
+  keys: QueueKeys,
+  read: QueueReader,
+  text: string,
+): AsyncGenerator<{ readonly ids: readonly string[]; readonly jobCount: number }, void, undefined> {
+  const search = new ByteSearch(utf8(text), true);
+  for (const folder of [...keys.deadFolders, 'todo'] as const)
+    for await (const page of rangePages(read, keys.range(folder), VALUE_PAGES)) {
+      const matches = page.filter(({ value }) => search.occursIn(value));
+      const ids = matches.flatMap(({ key }) => (folder === 'todo' ? keys.readTodo(key)?.id : keys.idIn(folder, key)) ?? []);
+      yield { ids, jobCount: page.length };
+    }
 }

@@ -1,7 +1,7 @@
 // The user who wrote a version of a key. Nothing is shown if the cluster does not know, as without authentication.
 import { h, type JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { displayText, toBase64 } from './bytes.ts';
+import { displayString } from '../bytes/names.ts';
 import type { KeyValue, StoreClient } from './store-client.ts';
 
 /** Give it the version's revision as its `key`, so that it never shows the author of another version. */
@@ -9,5 +9,5 @@ export function Author({ store, pair }: { readonly store: StoreClient; readonly 
   const [user, setUser] = useState<string>();
   // The call fails if the revision has been compacted, and its author is then unknown.
   useEffect(() => void store.author(pair).then(setUser, () => undefined), []);
-  return user === undefined ? null : h('span', { class: 'author' }, ' · by ', h('bdi', {}, displayText(toBase64(user))));
+  return user === undefined ? null : h('span', { class: 'author' }, ' · by ', h('bdi', {}, displayString(user)));
 }

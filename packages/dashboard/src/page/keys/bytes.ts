@@ -1,4 +1,4 @@
-// Converts keys and values between the gateway's base64 and readable text.
+// Converts keys and values between the gateway's base64 and bytes or text.
 
 export function toBase64(text: string): string {
   return fromBytes(new TextEncoder().encode(text));
@@ -8,8 +8,11 @@ export function fromBytes(bytes: Uint8Array): string {
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
 }
 
-export function toBytes(base64 = ''): Uint8Array {
-  return Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+export function toBytes(base64 = ''): Uint8Array<ArrayBuffer> {
+  const binary = atob(base64);
+  const bytes = new Uint8Array(binary.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i);
+  return bytes;
 }
 
 const strictDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -23,25 +26,7 @@ export function decodeUtf8(bytes: Uint8Array): string | undefined {
   }
 }
 
-/**
- * Converts `text` to CRLF line endings if `original` used them throughout. A browser's textarea normalizes all line
- * endings to LF.
- */
-export function withLineEndingsOf(original: string, text: string): string {
-  return original.includes('\n') && !/(?<!\r)\n/.test(original) ? text.replace(/\r?\n/g, '\r\n') : text;
-}
-
-/** Decodes base64 for display on one line, escaping control, invisible and bidirectional formatting characters. */
-export function displayText(base64: string): string {
-  const text = new TextDecoder().decode(toBytes(base64));
-  return text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, escapeCodePoint);
-}
-
-export function escapeCodePoint(character: string): string {
-  return `\\u{${(character.codePointAt(0) ?? 0).toString(16)}}`;
-}
-
-export function hexDump(bytes: Uint8Array): string {
-  const pairs = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0'));
-  return Array.from({ length: Math.ceil(pairs.length / 16) }, (_, i) => pairs.slice(16 * i, 16 * i + 16).join(' ')).join('\n');
+/** Returns the folder that a key is directly in. */
+export function parentOf(key: string): string {
+  return btoa(atob(key).replace(/[^/]*$/, ''));
 }

@@ -2,12 +2,11 @@
 // chains of single folders load in the background.
 import { formatNumber } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
-import { errorMessage } from '../text.ts';
-import type { FolderListing, StoreClient } from './store-client.ts';
-import { displayText, toBytes, fromBytes } from './bytes.ts';
+import { useEffect, useMemo, useState } from 'preact/hooks';
+import { displayName } from '../bytes/names.ts';
 import type { KeyNavigation } from './key-location.ts';
-import { LoadError } from './load-error.ts';
+import { usePages } from './pages-of.ts';
+import type { StoreClient } from './store-client.ts';
 
 /** Counting stops here, and the result is shown as a lower bound. */
 const MAX_COUNT = 10_000_000;
@@ -19,45 +18,24 @@ export interface ListProps {
   readonly selectedKey: string | undefined;
 }
 
-export function FolderList({ store, folder, navigation, selectedKey }: ListProps): JSX.Element | null {
-  const [listing, setListing] = useState<FolderListing>();
-  const [errorText, setErrorText] = useState('');
-  const loadMore = (start?: string): void => {
-    setErrorText('');
-    store.list(folder, start).then(
-      (result) =>
-        setListing((loaded = {}) => ({
-          ...result,
-          folders: concat(loaded.folders, result.folders),
-          keys: concat(loaded.keys, result.keys),
-        })),
-      (error: unknown) => setErrorText(errorMessage(error)),
-    );
-  };
-  useEffect(() => loadMore(), []);
-  if (errorText !== '') return h(LoadError, { reason: errorText, folder, onRetry: () => loadMore(listing?.next) });
-  if (listing === undefined) return null;
-  const { folders = [], keys = [], next } = listing;
-  if (folders.length + keys.length === 0 && next === undefined)
-    return h('p', { class: 'keys-list' }, emptyMessage(folder, store.isSignedIn));
-  const nameOf = (fullKey: string): string => displayText(fromBytes(toBytes(fullKey).slice(toBytes(folder).length)));
-  return h(
-    'ul',
-    { class: 'keys-list' },
-    folders.map((subfolder) => h(FolderRow, { key: `folder ${subfolder}`, store, folder: subfolder, navigation, nameOf })),
-    keys.map(({ key }) =>
-      h(
-        'li',
-        { key },
-        h(
-          'button',
-          { type: 'button', 'aria-pressed': key === selectedKey, onClick: () => navigation.show(key) },
-          nameOf(key) || '(no name)',
-        ),
-      ),
-    ),
-    next !== undefined && h('li', {}, h('button', { type: 'button', class: 'further', onClick: () => loadMore(next) }, 'Show more')),
-  );
+export function FolderList({ store, folder, navigation, selectedKey }: ListProps): JSX.Element {
+  const { pages, footer } = usePages(folder, 'Show more', (start) => store.list(folder, start));
+  // The page renders several times a second, and a list can have thousands of rows.
+  const rows = useMemo(() => {
+    const nameOf = (fullKey: string): string => displayName(fullKey, folder);
+    const [folders, keys] = [pages.flatMap((page) => page.folders ?? []), pages.flatMap((page) => page.keys ?? [])];
+    return [
+      ...folders.map((subfolder) => h(FolderRow, { key: `folder ${subfolder}`, store, folder: subfolder, navigation, nameOf })),
+      ...keys.map(({ key }) => keyRow(key, nameOf(key), { navigation, selectedKey })),
+    ];
+  }, [pages, selectedKey]);
+  const isEmpty = rows.length === 0 && pages.length > 0 && pages.at(-1)?.next === undefined;
+  return h('div', { class: 'keys-list' }, isEmpty ? h('p', {}, emptyMessage(folder, store.isSignedIn)) : h('ul', {}, rows), footer);
+}
+
+export function keyRow(key: string, name: string, { navigation, selectedKey }: Pick<ListProps, 'navigation' | 'selectedKey'>): JSX.Element {
+  const props = { type: 'button', 'aria-pressed': key === selectedKey, onClick: () => navigation.show(key) } as const;
+  return h('li', { key }, h('button', props, name || h('small', {}, '(no name)')));
 }
 
 /** A folder that contains only one subfolder is shown and opened together with it, as in `/registry/pods/`. */
@@ -72,10 +50,6 @@ function FolderRow(props: Omit<ListProps, 'selectedKey'> & { readonly nameOf: (f
     h('button', { type: 'button', onClick: () => navigation.open(end) }, h('span', { 'aria-hidden': 'true' }, '▸ '), nameOf(end)),
     h(Count, { store, folder }),
   );
-}
-
-function concat<T>(loaded: readonly T[] = [], result: readonly T[] = []): readonly T[] {
-  return [...loaded, ...result];
 }
 
 function emptyMessage(folder: string, isSignedIn: boolean): (JSX.Element | string)[] {

@@ -1,25 +1,28 @@
 // The previous versions of a key, back to its creation or the last history compaction.
 import { formatNumber } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
-import { useState } from 'preact/hooks';
-import { errorMessage } from '../text.ts';
+import { useMemo, useState } from 'preact/hooks';
+import { type Work, useActions } from '../action.ts';
+import { BytesView } from '../bytes/bytes-view.ts';
+import { displayName, displayText } from '../bytes/names.ts';
+import { hasKind } from '../call-error.ts';
 import type { KeyValue, StoreClient } from './store-client.ts';
 import { Author } from './author.ts';
-import { displayText } from './bytes.ts';
 
 const VERSIONS_PER_PAGE = 10;
-const MAX_DIFF_CHARS = 120;
+const MAX_DIFF_BYTES = 120;
 
 export interface HistoryProps {
   readonly store: StoreClient;
   readonly pair: KeyValue;
-  readonly restore?: (value: string) => void;
+  readonly restoreButton: (version: KeyValue) => JSX.Element | false;
 }
 
-export function History({ store, pair, restore }: HistoryProps): JSX.Element {
+export function History({ store, pair, restoreButton }: HistoryProps): JSX.Element {
   const [versions, setVersions] = useState<readonly KeyValue[]>([]);
   const [endMessage, setEndMessage] = useState('');
-  const loadOlder = async (): Promise<void> => {
+  const actions = useActions();
+  const loadOlder: Work = async () => {
     const found: KeyValue[] = [];
     try {
       for (let last = versions.at(-1) ?? pair; found.length < VERSIONS_PER_PAGE; last = found.at(-1) as KeyValue) {
@@ -31,10 +34,11 @@ export function History({ store, pair, restore }: HistoryProps): JSX.Element {
         found.push(previous);
       }
     } catch (error) {
-      const reason = errorMessage(error);
-      setEndMessage(reason.includes('compacted') ? 'Earlier versions have been removed by history compaction.' : reason);
+      if (!hasKind(error, 'compacted')) throw error;
+      setEndMessage('Earlier versions have been removed by history compaction.');
     }
     setVersions([...versions, ...found]);
+    return '';
   };
   return h(
     'section',
@@ -43,41 +47,55 @@ export function History({ store, pair, restore }: HistoryProps): JSX.Element {
     h(
       'ol',
       {},
-      versions.map((version, i) => {
-        const next = versions[i - 1] ?? pair;
-        return h(
-          'li',
-          { key: version.mod_revision },
-          h('small', {}, `revision ${formatNumber(Number(version.mod_revision))}`, h(Author, { store, pair: version })),
-          h('code', {}, ...highlightDifference(displayText(version.value ?? ''), displayText(next.value ?? ''))),
-          restore && h('button', { type: 'button', onClick: () => restore(version.value ?? '') }, 'Restore this version'),
-        );
-      }),
+      versions.map((version, i) =>
+        h('li', { key: version.mod_revision }, h(Version, { store, version, next: versions[i - 1] ?? pair }), restoreButton(version)),
+      ),
     ),
     endMessage === ''
-      ? h(
-          'button',
-          { type: 'button', onClick: () => void loadOlder() },
-          versions.length === 0 ? 'Show previous versions' : 'Show older versions',
-        )
+      ? actions.button(versions.length === 0 ? 'Show previous versions' : 'Show older versions', loadOlder)
       : h('small', {}, endMessage),
+    actions.status,
   );
 }
 
-/** Returns an excerpt of `text` that highlights the part in which it differs from the next version. */
-function highlightDifference(text: string, next: string): (JSX.Element | string)[] {
-  let start = 0;
-  while (start < Math.min(text.length, next.length) && text[start] === next[start]) start++;
-  let commonSuffix = 0;
-  while (commonSuffix < Math.min(text.length, next.length) - start && text.at(-1 - commonSuffix) === next.at(-1 - commonSuffix))
-    commonSuffix++;
-  const end = text.length - commonSuffix;
-  const from = Math.max(0, start - MAX_DIFF_CHARS / 4);
-  const to = Math.min(text.length, Math.min(end, start + MAX_DIFF_CHARS) + MAX_DIFF_CHARS / 4);
-  const changed = text.slice(start, Math.min(end, start + MAX_DIFF_CHARS));
-  return [
-    `${from > 0 ? '…' : ''}${text.slice(from, start)}`,
-    h('mark', {}, changed),
-    `${text.slice(Math.min(end, start + MAX_DIFF_CHARS), to)}${to < text.length ? '…' : ''}`,
-  ];
+/** An excerpt that opens to the whole value. */
+function Version({
+  store,
+  version,
+  next,
+}: {
+  readonly store: StoreClient;
+  readonly version: KeyValue;
+  readonly next: KeyValue;
+}): JSX.Element {
+  const [isOpen, setOpen] = useState(false);
+  const { key, value = '', mod_revision: revision } = version;
+  const excerpt = useMemo(() => highlightDifference(atob(value), atob(next.value ?? '')), []);
+  return h(
+    'details',
+    { onToggle: ({ target }: Event) => setOpen((target as HTMLDetailsElement).open) },
+    h(
+      'summary',
+      {},
+      h('small', {}, `revision ${formatNumber(Number(revision))}`, h(Author, { store, pair: version })),
+      ' ',
+      h('code', {}, excerpt),
+    ),
+    isOpen && h(BytesView, { value, name: `${displayName(key)} ${revision}` }),
+  );
+}
+
+/** Returns an excerpt of `value` that highlights the part in which it differs from the next version. Both are binary strings. */
+function highlightDifference(value: string, next: string): (JSX.Element | string)[] {
+  const shared = Math.min(value.length, next.length);
+  let [start, suffix] = [0, 0];
+  while (start < shared && value[start] === next[start]) start++;
+  while (suffix < shared - start && value.at(-1 - suffix) === next.at(-1 - suffix)) suffix++;
+  const end = Math.min(value.length - suffix, start + MAX_DIFF_BYTES);
+  const [from, to] = [Math.max(0, start - MAX_DIFF_BYTES / 4), end + MAX_DIFF_BYTES / 4];
+  // A cut must not split a character, whose later bytes begin with the bits 10.
+  const boundary = (at: number): number =>
+    at >= value.length ? at : at - (/[\x80-\xbf]{0,3}$/.exec(value.slice(Math.max(1, at - 2), at + 1))?.[0].length ?? 0);
+  const part = (a: number, b: number): string => displayText(btoa(value.slice(boundary(a), boundary(b))));
+  return [`${from > 0 ? '…' : ''}${part(from, start)}`, h('mark', {}, part(start, end)), `${part(end, to)}${to < value.length ? '…' : ''}`];
 }

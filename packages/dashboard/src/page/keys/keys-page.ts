@@ -3,10 +3,12 @@
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { canWriteAll, canWriteKey, canWriteSome, isTenant } from '../access.ts';
+import { displayName } from '../bytes/names.ts';
 import type { PageProps } from '../page-props.ts';
 import { OwnLimits } from '../usage/quotas.ts';
 import { StoreClient } from './store-client.ts';
-import { displayText, toBytes, fromBytes } from './bytes.ts';
+import { toBytes, fromBytes, parentOf } from './bytes.ts';
+import { type Drafts, isChanged, useDrafts } from './drafts.ts';
 import { FolderMenu } from './folder-menu.ts';
 import { FolderList } from './folder-list.ts';
 import { NewKey } from './new-key.ts';
@@ -24,7 +26,7 @@ export function KeysPage({ state, connection }: PageProps): JSX.Element {
   const [reloadCount, setReloadCount] = useState(0);
   const reload = (): void => setReloadCount((count) => count + 1);
   const { history } = state;
-  const title = displayText(key ?? folder) || 'Keys';
+  const title = displayName(key ?? folder) || 'Keys';
   useEffect(() => void (document.title = `${title} · DistroKV`), [title]);
   const navigation: KeyNavigation = {
     open(next) {
@@ -33,8 +35,13 @@ export function KeysPage({ state, connection }: PageProps): JSX.Element {
     },
     show: (next) => navigate({ folder, key: next }),
   };
-  const onSaved = (saved: string): void => {
-    navigation.show(saved);
+  const drafts = useDrafts(history);
+  const [newKeyPlace, keyPlace] = [formatFragment({ folder }), key === undefined ? '' : formatFragment({ folder: parentOf(key), key })];
+  /** Incremented when this page creates a key, which may be the one that it shows as deleted. */
+  const [createdCount, setCreatedCount] = useState(0);
+  const onCreated = (created: string): void => {
+    navigation.show(created);
+    setCreatedCount((count) => count + 1);
     reload();
   };
   const search = (text: string): void => {
@@ -52,23 +59,36 @@ export function KeysPage({ state, connection }: PageProps): JSX.Element {
       'div',
       { class: 'keys-bar' },
       h(Breadcrumbs, { folder, open: navigation.open }),
-      canWriteSome(history, folder) && h(NewKey, { key: `new ${folder} ${key}`, store, folder, onSaved }),
+      canWriteSome(history, folder) && h(NewKey, { key: `new ${folder}`, store, folder, ...drafts.at(newKeyPlace), onCreated }),
       h(Search, { key: folder, query, search }),
     ),
+    h(DraftLinks, { drafts, shown: [newKeyPlace, keyPlace] }),
     isTenant(history) && h(OwnLimits, { connection, changeCount: reloadCount }),
     folder !== '' && h(FolderMenu, { key: `menu ${folder}`, store, folder, canWrite: canWriteAll(history, folder), onDeleted: reload }),
     list,
     key !== undefined &&
       h(ValueView, {
-        key,
+        key: `${key} ${createdCount}`,
         store,
         state,
         id: key,
         canWrite: canWriteKey(history, key),
-        onDeleted: reload,
+        ...drafts.at(keyPlace),
+        onListChanged: reload,
         close: () => navigate({ folder }),
       }),
   );
+}
+
+/** Links to the drafts that are not on the screen. */
+function DraftLinks({ drafts, shown }: { readonly drafts: Drafts; readonly shown: readonly string[] }): JSX.Element | null {
+  const links = [...drafts.all]
+    .filter(([place, draft]) => !shown.includes(place) && isChanged(draft))
+    .map(([place]) => {
+      const { folder, key } = parseFragment(place);
+      return h('a', { href: place }, key === undefined ? `a new key in ${displayName(folder) || 'All keys'}` : displayName(key));
+    });
+  return links.length === 0 ? null : h('p', { class: 'drafts warning' }, 'Unsaved drafts:', links);
 }
 
 function navigate(keyLocation: KeyLocation): void {
@@ -102,7 +122,7 @@ function Breadcrumbs({ folder, open }: { readonly folder: string; readonly open:
     'nav',
     { class: 'path', 'aria-label': 'Folder' },
     crumb('', 'All keys'),
-    ...parts.map(({ prefix, segment }) => crumb(prefix, displayText(segment))),
+    ...parts.map(({ prefix, segment }) => crumb(prefix, displayName(segment))),
   );
 }
 

@@ -1,7 +1,7 @@
 // A client for the key-value and browse calls that the dashboard makes. The JSON gateway encodes 64-bit integers as
 // strings and bytes as base64, and omits fields that are zero or empty.
 import type { Connection } from '../connection.ts';
-import { toBase64 } from './bytes.ts';
+import { parentOf, toBase64 } from './bytes.ts';
 
 const MAX_CHAIN_DEPTH = 16;
 
@@ -41,6 +41,12 @@ export interface SearchResult {
   readonly next?: string;
 }
 
+interface WatchResponse {
+  readonly canceled?: boolean;
+  readonly compact_revision?: string;
+  readonly events?: readonly { readonly prev_kv?: KeyValue }[];
+}
+
 interface WithHeader {
   readonly header: { readonly revision: string };
 }
@@ -73,8 +79,12 @@ export class StoreClient {
     return end;
   }
 
-  async firstKey(prefix: string): Promise<string | undefined> {
-    return (await this.#connection.call<SearchResult>('browse/search', { prefix, limit: 1 })).kvs?.[0]?.key;
+  /** Returns a key of the folder that `key` would be in. The top level does not count, because it has keys of all kinds. */
+  async neighbor(key: string): Promise<KeyValue | undefined> {
+    const prefix = parentOf(key);
+    if (prefix === '') return undefined;
+    const first = (await this.list(prefix)).keys?.[0];
+    return first && this.get(first.key);
   }
 
   search(prefix: string, text: string, start?: string): Promise<SearchResult> {
@@ -171,30 +181,38 @@ export class StoreClient {
   }
 
   /**
-   * Writes `value`, or deletes the key if `value` is undefined, provided that the key has not changed since `expected`
-   * was read (compare-and-swap). A write keeps the key's lease. `current` is the key as read afterward.
+   * Writes `value`, or deletes the key if `value` is undefined, provided that the key is still `expected`, or still does not
+   * exist if that is undefined. A write keeps the key's lease. `current` is the key as the transaction has left it.
    */
   async replace(
-    expected: KeyValue,
+    key: string,
+    expected: KeyValue | undefined,
     value: string | undefined,
   ): Promise<{ readonly succeeded: boolean; readonly current: KeyValue | undefined }> {
-    const { key } = expected;
-    const operation = value === undefined ? { request_delete_range: { key } } : { request_put: { key, value, ignore_lease: true } };
-    const response = await this.#connection.call<{ succeeded?: boolean }>('kv/txn', {
-      compare: [compareUnchanged(expected)],
-      success: [operation],
+    const put = { key, value, ignore_lease: expected !== undefined };
+    const read = { request_range: { key } };
+    type Response = { readonly succeeded?: boolean; readonly responses: readonly { readonly response_range?: SearchResult }[] };
+    const { succeeded = false, responses } = await this.#connection.change<Response>('kv/txn', {
+      compare: [compareUnchanged(expected ?? { key, mod_revision: '0' })],
+      success: [value === undefined ? { request_delete_range: { key } } : { request_put: put }, read],
+      failure: [read],
     });
-    return { succeeded: response.succeeded === true, current: await this.get(key) };
+    return { succeeded, current: responses.at(-1)?.response_range?.kvs?.[0] };
   }
 
-  /** Returns false if the key already exists. */
-  async create(key: string, value: string): Promise<boolean> {
-    const isMissing = { key, target: 'VERSION', result: 'EQUAL', version: 0 };
-    const response = await this.#connection.call<{ succeeded?: boolean }>('kv/txn', {
-      compare: [isMissing],
-      success: [{ request_put: { key, value } }],
-    });
-    return response.succeeded === true;
+  /** Reports the last version before each deletion of a key, from the start of the history until `signal` aborts. */
+  async watchDeletions(key: string, onDeleted: (last: KeyValue) => void, signal: AbortSignal): Promise<void> {
+    for (let start: string | undefined = '1'; start !== undefined;) {
+      const request: object = { create_request: { key, start_revision: start, filters: ['NOPUT'], prev_kv: true } };
+      start = undefined;
+      for await (const response of this.#connection.stream<WatchResponse>('watch', request, signal)) {
+        const last = response.events?.at(-1)?.prev_kv;
+        if (last !== undefined) onDeleted(last);
+        if (response.canceled !== true) continue;
+        start = response.compact_revision;
+        break;
+      }
+    }
   }
 
   /**
@@ -203,7 +221,7 @@ export class StoreClient {
    */
   async deleteAll(expected: readonly KeyValue[]): Promise<number> {
     const success = expected.map(({ key }) => ({ request_delete_range: { key } }));
-    const response = await this.#connection.call<{ succeeded?: boolean }>('kv/txn', { compare: expected.map(compareUnchanged), success });
+    const response = await this.#connection.change<{ succeeded?: boolean }>('kv/txn', { compare: expected.map(compareUnchanged), success });
     if (response.succeeded === true) return expected.length;
     if (expected.length === 1) return 0;
     const half = expected.length >> 1;
@@ -211,6 +229,6 @@ export class StoreClient {
   }
 }
 
-function compareUnchanged({ key, mod_revision: revision }: KeyValue): object {
+function compareUnchanged({ key, mod_revision: revision }: Pick<KeyValue, 'key' | 'mod_revision'>): object {
   return { key, target: 'MOD', result: 'EQUAL', mod_revision: revision };
 }

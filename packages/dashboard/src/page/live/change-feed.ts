@@ -1,7 +1,7 @@
 // Reduces a stream of watch events to what the Live page shows: the latest changes or, when they arrive too fast to
 // read, a sample of them and a rate for each folder.
 import type { BytesPreview } from '@distrokv/pictures';
-import { displayText } from '../keys/bytes.ts';
+import { displayText } from '../bytes/names.ts';
 
 /** A watch event in the gateway's JSON form. */
 export interface WatchEvent {
@@ -120,9 +120,8 @@ export class ChangeFeed {
   }
 }
 
-/** Formats a preview for display. Truncation may have split a UTF-8 character, whose remains are dropped. */
 export function formatPreview({ bytes, isAll: isComplete }: BytesPreview): string {
-  return isComplete ? displayText(bytes) : `${displayText(bytes).replace(/\ufffd$/, '')}…`;
+  return `${displayText(bytes)}${isComplete ? '' : '…'}`;
 }
 
 /** Copies the start of a long string. A slice would keep the whole string in memory. */

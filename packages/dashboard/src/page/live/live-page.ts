@@ -3,7 +3,9 @@ import { formatNumber, type HealthSummary } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { isTenant, readablePrefixes } from '../access.ts';
-import { displayText, decodeUtf8, toBase64, toBytes } from '../keys/bytes.ts';
+import { displayName } from '../bytes/names.ts';
+import { formatFragment } from '../keys/key-location.ts';
+import { parentOf, decodeUtf8, toBase64, toBytes } from '../keys/bytes.ts';
 import type { PageProps } from '../page-props.ts';
 import { Summary, plainSummary } from '../summary.ts';
 import { type Change, ChangeFeed, type ChangesView, type WatchEvent, formatPreview } from './change-feed.ts';
@@ -125,22 +127,28 @@ function Row({ change: { atMs, isDelete, key, value } }: { readonly change: Chan
     {},
     h('small', {}, `${new Date(atMs).toTimeString().slice(0, 8)}.${tenth}`),
     h('small', {}, isDelete ? 'delete' : 'put'),
-    h('code', {}, formatPreview(key)),
+    h(
+      'code',
+      {},
+      key.isAll
+        ? h('a', { href: formatFragment({ folder: parentOf(key.bytes), key: key.bytes }) }, displayName(key.bytes))
+        : formatPreview(key),
+    ),
     h('code', {}, formatPreview(value)),
   );
 }
 
 function nameOf(folder: string): string {
-  return folder === '' ? '(top level)' : displayText(folder);
+  return folder === '' ? '(top level)' : displayName(folder);
 }
 
 function summarize({ perSecond, folders, newest }: ChangesView, prefix: string, errorText: string): HealthSummary {
-  const where = prefix === '' ? '' : ` under ${displayText(prefix)}`;
+  const where = prefix === '' ? '' : ` under ${displayName(prefix)}`;
   if (errorText !== '') return plainSummary('Not watching for changes.', errorText);
   const [first] = folders;
   if (first) {
     const [folder, changes] = first;
-    const busiestText = 2 * changes <= perSecond ? '' : folder === '' ? ', mostly at the top level' : `, mostly in ${displayText(folder)}`;
+    const busiestText = 2 * changes <= perSecond ? '' : folder === '' ? ', mostly at the top level' : `, mostly in ${displayName(folder)}`;
     return plainSummary(
       `High change rate${where}${busiestText}.`,
       `${formatNumber(perSecond)} changes per second. These are the busiest folders, and a sample of the changes.`,

@@ -4,7 +4,7 @@ import { h, type JSX } from 'preact';
 import { formatRevisionAge } from '../revision-age.ts';
 import type { Connection, ClusterState } from '../connection.ts';
 import { StoreClient } from '../keys/store-client.ts';
-import { displayText } from '../keys/bytes.ts';
+import { displayName } from '../bytes/names.ts';
 import { Figure } from '../text.ts';
 import { prefixRange } from './watch-prefix.ts';
 import { hexLease, type Lock, type LockIndex } from './locks.ts';
@@ -39,7 +39,7 @@ export function LockList({ connection, state, prefix, index }: LockListProps): J
       return h(
         'div',
         { class: 'row level', key: name },
-        h('strong', {}, displayText(name)),
+        h('strong', {}, displayName(name)),
         h('span', {}, `held by lease ${hexLease(holder)}`, next && `, ${describeWaiters(waiting, next, state)}`),
         h('div', {}, h(Figure, { measure: ttl })),
       );

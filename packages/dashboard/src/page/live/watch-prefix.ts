@@ -1,6 +1,8 @@
 // The watch behind the Live and Queues pages. Like the status stream, it is closed while the tab is hidden.
+import { displayName } from '../bytes/names.ts';
+import { errorOfServer, hasKind } from '../call-error.ts';
 import type { Connection } from '../connection.ts';
-import { fromBytes, displayText, toBytes } from '../keys/bytes.ts';
+import { fromBytes, toBytes } from '../keys/bytes.ts';
 import { errorMessage } from '../text.ts';
 import type { WatchEvent } from './change-feed.ts';
 import { whileVisible } from './visibility.ts';
@@ -34,7 +36,7 @@ export function watchPrefix(
         if (await readUntilBehind(connection, request, signal, onEvents, onError)) continue;
       } catch (error) {
         // A TypeError means that the member is unreachable, which the connection already reports.
-        if (!signal.aborted && !(error instanceof TypeError)) onError(explainError(errorMessage(error), prefix));
+        if (!signal.aborted && !(error instanceof TypeError)) onError(explainError(error, prefix));
       }
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
@@ -57,7 +59,7 @@ async function readUntilBehind(
   try {
     for await (const response of connection.stream<WatchResponse>('watch', request, stop.signal)) {
       const { header, canceled, cancel_reason: reason, events = [] } = response;
-      if (canceled === true) throw new Error(reason);
+      if (canceled === true) throw errorOfServer(reason ?? 'The member has ended the watch');
       onError('');
       onEvents(events);
       if (Date.now() - mark.atMs < MAX_LAG_MS) continue;
@@ -81,9 +83,9 @@ export function prefixRange(prefix: string): { readonly key: string; readonly ra
   return { key: prefix, range_end: fromBytes(end) };
 }
 
-function explainError(message: string, prefix: string): string {
-  if (!message.includes('permission denied')) return message;
+function explainError(error: unknown, prefix: string): string {
+  if (!hasKind(error, 'denied')) return errorMessage(error);
   return prefix === ''
     ? 'You do not have permission to read all keys. Enter a prefix that you can read.'
-    : `You do not have permission to read ${displayText(prefix)}.`;
+    : `You do not have permission to read ${displayName(prefix)}.`;
 }

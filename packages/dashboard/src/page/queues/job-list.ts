@@ -3,11 +3,12 @@ import { formatNumber } from '@distrokv/pictures';
 import type { JobReport, ListedJob, QueueState } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
+import { type Work, button } from '../action.ts';
+import { displayString } from '../bytes/names.ts';
 import { usePolling } from '../live/visibility.ts';
 import { errorMessage } from '../text.ts';
-import { JobRows, PAGE_JOBS, type Perform, button, visible } from './job-row.ts';
+import { JobRows, PAGE_JOBS, type Perform } from './job-row.ts';
 import type { BlockedGroups, QueueClient } from './queue-client.ts';
-import { RetryAll } from './retry-all.ts';
 
 /** A listing steps over the jobs that have finished since the last compaction, so after a slow one the page rests in proportion. */
 const REST = { factor: 20, mostMs: 30_000 } as const;
@@ -52,7 +53,7 @@ export function JobList({ queue, state, total, reloadCount, perform }: JobListPr
     'section',
     { 'aria-label': heading, class: 'jobs' },
     h('div', { class: 'row top' }, h('h2', {}, heading), h('p', {}, isEmpty ? `No ${state} jobs.` : order), h('span', {})),
-    state === 'dead' && perform && total > 1 && h(RetryAll, { queue, total, perform }),
+    state === 'dead' && perform && total > 1 && h('div', { class: 'facts' }, perform('Retry all', retryAll(queue, total))),
     typeof loaded === 'string' && h('p', { role: 'alert', class: 'danger' }, loaded),
     h(JobRows, { queue, jobs: jobs.slice(0, PAGE_JOBS), perform }),
     canSort &&
@@ -73,6 +74,14 @@ export function JobList({ queue, state, total, reloadCount, perform }: JobListPr
   );
 }
 
+function retryAll(queue: QueueClient, total: number): Work {
+  const jobs = (count: number): string => `${formatNumber(count)} ${count === 1 ? 'job' : 'jobs'}`;
+  return async (run) => {
+    await run.ask({ title: `Run ${formatNumber(total)} dead jobs again?`, detail: 'Each group keeps its order.', agree: 'Retry them' });
+    return `Retried ${jobs(await queue.retryAll((retried) => run.progress(`Retried ${jobs(retried)}…`)))}.`;
+  };
+}
+
 function paced<T>(load: () => Promise<T>): () => Promise<T> {
   let notBeforeMs = 0;
   return async () => {
@@ -86,7 +95,7 @@ function paced<T>(load: () => Promise<T>): () => Promise<T> {
 
 export function blockedText({ count, isPartial, jobs: [first] }: BlockedGroups): string {
   if (count === 1 && first !== undefined)
-    return `Group ${visible(first.group ?? '')} waits for ${first.hasSteps ? '' : 'the retry of '}job ${visible(first.id)}.`;
+    return `Group ${displayString(first.group ?? '')} waits for ${first.hasSteps ? '' : 'the retry of '}job ${displayString(first.id)}.`;
   return `${isPartial ? 'At least ' : ''}${formatNumber(count)} groups wait for a delayed job.`;
 }
 

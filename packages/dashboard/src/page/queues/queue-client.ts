@@ -13,7 +13,9 @@ import {
   type QueueWriter,
   REQUEUED_TURN,
   type TrailReport,
+  findJobIds,
   hastenJob,
+  isQueue,
   readDeadJob,
   readJob,
   readJobCounts,
@@ -26,7 +28,7 @@ import {
   requeueDeadJobs,
 } from '@distrokv/proto';
 import type { Connection } from '../connection.ts';
-import { decodeUtf8, toBytes } from '../keys/bytes.ts';
+import { toBytes } from '../keys/bytes.ts';
 import type { KeyValue } from '../keys/store-client.ts';
 
 const BLOCKED_GROUPS = { counted: 200, shown: 5 } as const;
@@ -59,7 +61,7 @@ export class QueueClient {
       const success = changes.map(({ key, rangeEnd, value, lease = 0n }) =>
         value ? { requestPut: { key, value, lease: `${lease}` } } : { requestDeleteRange: { key, rangeEnd } },
       );
-      return (await this.#connection.call<{ succeeded?: boolean }>('kv/txn', { compare, success })).succeeded === true;
+      return (await this.#connection.change<{ succeeded?: boolean }>('kv/txn', { compare, success })).succeeded === true;
     },
   };
 
@@ -69,6 +71,12 @@ export class QueueClient {
     get: async (key, revision) => (await this.#read({ key }, { revision, keysOnly: true })).kvs[0],
     getAll: async (keys, revision) => {
       const hasValue = (key: Uint8Array): boolean => (this.#keys.idIn('dead', key) ?? this.#keys.idIn('result', key)) !== undefined;
+      // A read-only dashboard may send no transaction, even one that only reads.
+      if (this.#connection.isReadOnly) {
+        const current = (await this.#read({ key: this.#keys.paused })).header?.revision ?? 0;
+        const pages = await Promise.all(keys.map((key) => this.#read({ key }, { revision: revision || current, keysOnly: hasValue(key) })));
+        return { revision: current, pairs: pages.map(({ kvs }) => kvs[0]) };
+      }
       const success = keys.map((key) => ({ requestRange: { key, revision, keysOnly: hasValue(key) } }));
       type Response = Pick<RangeResponse, 'header'> & { readonly responses: readonly { readonly response_range: RangeResponse }[] };
       const { header, responses } = await this.#connection.call<Response>('kv/txn', { success });
@@ -76,10 +84,22 @@ export class QueueClient {
     },
   };
 
-  /** `name` is a binary string, with one character per byte. */
   constructor(connection: Connection, name: string) {
-    this.#keys = new QueueKeys(decodeUtf8(toBytes(btoa(name))) ?? name, true);
+    this.#keys = new QueueKeys(name, true);
     this.#connection = connection;
+  }
+
+  exists(): Promise<boolean> {
+    return isQueue(this.#source.read, this.#keys.name);
+  }
+
+  search(text: string): ReturnType<typeof findJobIds> {
+    return findJobIds(this.#keys, this.#source.read, text);
+  }
+
+  /** Leaves out the jobs that have ended. */
+  async reports(ids: readonly string[]): Promise<JobReport[]> {
+    return (await Promise.all(ids.map((id) => this.#find(id)))).flatMap((pairs) => reportOf(pairs, Date.now()) ?? []);
   }
 
   counts(): Promise<JobCounts> {
@@ -149,7 +169,7 @@ export class QueueClient {
   }
 
   async setPaused(isPaused: boolean): Promise<void> {
-    await this.#connection.call(isPaused ? 'kv/put' : 'kv/deleterange', { key: this.#keys.paused });
+    await this.#connection.change(isPaused ? 'kv/put' : 'kv/deleterange', { key: this.#keys.paused });
   }
 
   #find(id: string): Promise<JobPairs<QueuePair>> {
@@ -162,11 +182,15 @@ export class QueueClient {
     return job?.state === state ? job : undefined;
   }
 
-  async #read(range: Partial<KeyRange>, options?: object): ReturnType<QueueReader> {
-    const response = await this.#connection.call<RangeResponse>('kv/range', { ...range, ...options });
-    const { header, more = false, count = 0 } = response;
-    return { header: { revision: Number(header.revision) }, kvs: pairsOf(response), more, count: Number(count) };
+  #read(range: Partial<KeyRange>, options?: object): ReturnType<QueueReader> {
+    return readRange(this.#connection, range, options);
   }
+}
+
+export async function readRange(connection: Connection, range: Partial<KeyRange>, options?: object): ReturnType<QueueReader> {
+  const response = await connection.call<RangeResponse>('kv/range', { ...range, ...options });
+  const { header, more = false, count = 0 } = response;
+  return { header: { revision: Number(header.revision) }, kvs: pairsOf(response), more, count: Number(count) };
 }
 
 function pairsOf({ kvs = [] }: RangeResponse): QueuePair[] {

@@ -2,14 +2,18 @@
 import { type HealthSummary, formatNumber } from '@distrokv/pictures';
 import type { JobCounts } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useActions } from '../action.ts';
 import type { Connection } from '../connection.ts';
-import { displayText } from '../keys/bytes.ts';
+import { displayName } from '../bytes/names.ts';
+import { toBase64 } from '../keys/bytes.ts';
 import { usePolling } from '../live/visibility.ts';
 import { watchPrefix } from '../live/watch-prefix.ts';
 import { Summary, plainSummary } from '../summary.ts';
 import { Figure, errorMessage } from '../text.ts';
 import { BlockedGroupList, JobList, blockedText } from './job-list.ts';
+import type { Perform } from './job-row.ts';
+import { JobSearch } from './job-search.ts';
 import { type BlockedGroups, QueueClient } from './queue-client.ts';
 import { QueueRates, type Rates } from './queue-rates.ts';
 
@@ -18,7 +22,6 @@ const RATE_LABELS = { sent: 'Sent', done: 'Done', failed: 'Failed attempts' } as
 const RATES_INTERVAL_MS = 500;
 
 interface QueueDetailsProps {
-  /** A binary string. */
   readonly name: string;
   readonly connection: Connection;
   readonly canWrite: boolean;
@@ -28,25 +31,29 @@ interface Loaded {
   readonly counts?: JobCounts;
   /** Undefined if no group is blocked. */
   readonly blocked?: BlockedGroups | undefined;
-  readonly errorText?: string;
+  /** Why there are no counts. */
+  readonly problem?: string;
 }
 
 export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps): JSX.Element {
   const queue = useMemo(() => new QueueClient(connection, name), [connection, name]);
   /** Incremented after this page changes the queue, to reload at once. */
   const [reloadCount, setReloadCount] = useState(0);
-  const [actionError, setActionError] = useState('');
-  const loaded = usePolling(() => load(queue), [queue, reloadCount]) ?? {};
+  const actions = useActions();
+  /** A queue that drains while it is shown has no keys any more, and stays a queue. */
+  const hasExisted = useRef(false);
+  const loaded = usePolling(() => load(queue, hasExisted), [queue, reloadCount]) ?? {};
   const { counts, blocked } = loaded;
   const rates = useRates(connection, name);
-  const perform = (action: Promise<unknown>): void => {
-    setActionError('');
-    void action.catch((error: unknown) => setActionError(errorMessage(error))).then(() => setReloadCount((count) => count + 1));
-  };
+  const reload = (): void => setReloadCount((count) => count + 1);
+  const perform: Perform = canWrite ? (label, work) => actions.button(label, (run) => work(run).finally(reload)) : undefined;
   const figure = (label: string, value: number | undefined, unit: string): JSX.Element =>
     h('div', {}, h(Figure, { measure: value === undefined ? ['–', ''] : [formatNumber(value), unit] }), h('small', {}, label));
-  const lists = { queue, perform: canWrite ? perform : undefined };
-  const togglePause = (): void => perform(queue.setPaused(counts?.paused !== true));
+  const lists = { queue, perform };
+  const setPaused = async (isPaused: boolean): Promise<string> => {
+    await queue.setPaused(isPaused);
+    return isPaused ? 'Paused.' : 'Resumed.';
+  };
   return h(
     'div',
     { class: 'queues' },
@@ -57,16 +64,18 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
         'p',
         { class: 'links' },
         h('a', { href: '#queues' }, 'All queues'),
-        canWrite && counts && h('button', { type: 'button', onClick: togglePause }, counts.paused ? 'Resume' : 'Pause'),
+        counts && perform?.(counts.paused ? 'Resume' : 'Pause', () => setPaused(!counts.paused)),
       ),
-      actionError !== '' && h('p', { role: 'alert', class: 'danger' }, actionError),
     ),
-    h(
-      'div',
-      { class: 'figures' },
-      Object.entries(COUNT_LABELS).map(([state, label]) => figure(label, counts?.[state as keyof typeof COUNT_LABELS], '')),
-      Object.entries(RATE_LABELS).map(([rate, label]) => figure(label, rates?.[rate as keyof Rates], '/s')),
-    ),
+    actions.status,
+    counts &&
+      h(
+        'div',
+        { class: 'figures' },
+        Object.entries(COUNT_LABELS).map(([state, label]) => figure(label, counts?.[state as keyof typeof COUNT_LABELS], '')),
+        Object.entries(RATE_LABELS).map(([rate, label]) => figure(label, rates?.[rate as keyof Rates], '/s')),
+      ),
+    counts && h(JobSearch, { ...lists, reloadCount }),
     blocked && h(BlockedGroupList, { ...lists, blocked }),
     counts &&
       (['dead', 'waiting', 'running', 'delayed'] as const).map((state) =>
@@ -75,12 +84,14 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
   );
 }
 
-async function load(queue: QueueClient): Promise<Loaded> {
+async function load(queue: QueueClient, hasExisted: { current: boolean }): Promise<Loaded> {
   try {
+    hasExisted.current ||= await queue.exists();
+    if (!hasExisted.current) return { problem: 'No such queue. An empty queue has no keys, and appears here with its next job.' };
     const counts = await queue.counts();
     return { counts, blocked: counts.delayed === 0 ? undefined : await queue.blockedGroups() };
   } catch (error) {
-    return { errorText: errorMessage(error) };
+    return { problem: errorMessage(error) };
   }
 }
 
@@ -98,7 +109,7 @@ function useRates(connection: Connection, name: string): Rates | undefined {
     };
     const watch = (): (() => void) => {
       isResting = false;
-      return watchPrefix(connection, btoa(`${name}/`), (events) => meter?.add(events, Date.now()), onError);
+      return watchPrefix(connection, toBase64(`${name}/`), (events) => meter?.add(events, Date.now()), onError);
     };
     let stop = watch();
     const timer = setInterval(() => {
@@ -118,9 +129,9 @@ function useRates(connection: Connection, name: string): Rates | undefined {
   return rates;
 }
 
-function summarize(name: string, { counts, blocked, errorText }: Loaded): HealthSummary {
-  const headline = displayText(btoa(name));
-  if (counts === undefined) return plainSummary(headline, errorText ?? 'Loading…');
+function summarize(name: string, { counts, blocked, problem }: Loaded): HealthSummary {
+  const headline = displayName(toBase64(name));
+  if (counts === undefined) return plainSummary(headline, problem ?? 'Loading…');
   const { waiting, delayed, running, paused } = counts;
   if (paused) return plainSummary(headline, 'The queue is paused. It accepts jobs, and workers do not start them.');
   if (waiting + delayed + running === 0) return plainSummary(headline, 'The queue has no unfinished jobs.');

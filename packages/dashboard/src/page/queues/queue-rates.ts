@@ -1,4 +1,5 @@
 // Derives a queue's throughput from the changes of its keys.
+import { utf8 } from '@distrokv/base';
 import { QueueKeys } from '@distrokv/proto';
 import { toBytes } from '../keys/bytes.ts';
 import type { WatchEvent } from '../live/change-feed.ts';
@@ -25,9 +26,8 @@ export class QueueRates {
   /** The totals of each recent second. */
   readonly #seconds = new Map<number, { sent: number; done: number; failed: number; events: number }>();
 
-  /** `name` is a binary string. */
   constructor(name: string, nowMs: number) {
-    this.#prefixLength = name.length + 1;
+    this.#prefixLength = utf8(name).length + 1;
     this.#firstSecond = Math.ceil(nowMs / 1000);
   }
 

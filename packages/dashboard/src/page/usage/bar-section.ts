@@ -1,7 +1,7 @@
 // A section of the Usage page: a heading, a row with a bar for each item, and a legend. The bars share one scale.
 import { type Measure, usageBar, usageFills } from '@distrokv/pictures';
 import { type ComponentChild, h, type JSX } from 'preact';
-import { displayText } from '../keys/bytes.ts';
+import { displayName } from '../bytes/names.ts';
 import { percentEncode } from '../keys/key-location.ts';
 import { ResponsiveSvg } from '../svg.ts';
 import { Figure } from '../text.ts';
@@ -58,7 +58,7 @@ export function BarSection({ title, caption, unit, legend, rows, ...props }: Bar
 }
 
 /** `prefix` is in base64. */
-export function usageLink(prefix: string, text: string = displayText(prefix)): JSX.Element {
+export function usageLink(prefix: string, text: string = displayName(prefix)): JSX.Element {
   return h('a', { href: `#usage/${percentEncode(prefix)}` }, text);
 }
 

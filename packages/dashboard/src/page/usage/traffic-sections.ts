@@ -1,7 +1,7 @@
 // The sections of the Usage page that show the busiest clients and folders of the cluster.
 import { formatBytes, formatList, formatNumber, measureText } from '@distrokv/pictures';
 import { type ComponentChild, Fragment, h, type JSX } from 'preact';
-import { displayText, toBase64 } from '../keys/bytes.ts';
+import { displayString } from '../bytes/names.ts';
 import { type BarRow, BarSection, approximate, usageLink } from './bar-section.ts';
 
 type Counts = Partial<Record<'reads' | 'writes' | 'read_bytes' | 'write_bytes', string>>;
@@ -34,7 +34,7 @@ export function TrafficSections({ prefix, traffic }: { readonly prefix: string; 
   const period = `in the last ${seconds} s, ${members}.`;
   const caption =
     clients.length === 0 ? `No requests ${period}` : `Requests ${period}${estimated === true ? ' ~ marks an estimate from a sample.' : ''}`;
-  const clientRows = clients.map(({ user, address = '', counts }) => row(displayText(toBase64(user ?? address)), counts));
+  const clientRows = clients.map(({ user, address = '', counts }) => row(displayString(user ?? address), counts));
   const direct = prefix === '' ? 'Keys in no folder' : 'Keys in this folder';
   const folderRows = prefixes.map(({ prefix: folder = '', counts }) => row(folder === prefix ? direct : usageLink(folder), counts));
   return h(

@@ -2,13 +2,13 @@
 // folder's link narrows the whole page to it.
 import { formatBytes, formatNumber, measureText } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
-import { displayText, fromBytes, toBytes } from '../keys/bytes.ts';
+import { displayName } from '../bytes/names.ts';
+import { fromBytes, toBytes } from '../keys/bytes.ts';
 import { percentDecode, useFragment } from '../keys/key-location.ts';
-import { explainPermissionError } from '../keys/load-error.ts';
 import { usePolling } from '../live/visibility.ts';
 import type { PageProps } from '../page-props.ts';
 import { Summary, plainSummary } from '../summary.ts';
-import { errorMessage } from '../text.ts';
+import { explainReadError } from '../text.ts';
 import { usageLink } from './bar-section.ts';
 import { FolderSizes, type PrefixesResponse } from './folder-sizes.ts';
 import { TrafficSections, type TrafficResponse } from './traffic-sections.ts';
@@ -25,7 +25,7 @@ export function UsagePage(props: PageProps): JSX.Element {
 
 function PrefixUsage({ connection, prefix }: PageProps & { readonly prefix: string }): JSX.Element | null {
   const load = <T>(method: string, request: object): Promise<T | string> =>
-    connection.call<T>(method, { prefix, ...request }).catch((error: unknown) => explainPermissionError(errorMessage(error), prefix));
+    connection.call<T>(method, { prefix, ...request }).catch((error: unknown) => explainReadError(error, prefix));
   const sizes = usePolling(() => load<PrefixesResponse>('usage/prefixes', { limit: MAX_FOLDERS }), [connection], SIZES_INTERVAL_MS);
   const traffic = usePolling(() => load<TrafficResponse>('usage/traffic', {}), [connection]);
   if (sizes === undefined) return null;
@@ -42,7 +42,7 @@ function PrefixUsage({ connection, prefix }: PageProps & { readonly prefix: stri
 function summarize(prefix: string, { total }: PrefixesResponse): ReturnType<typeof plainSummary> {
   const size = (bytes = '0'): string => measureText(formatBytes(Number(bytes)));
   const keys = `${formatNumber(Number(total.keys ?? 0))} ${total.keys === '1' ? 'key' : 'keys'}`;
-  const place = prefix === '' ? 'all keys that you may read' : `the keys under ${displayText(prefix)}`;
+  const place = prefix === '' ? 'all keys that you may read' : `the keys under ${displayName(prefix)}`;
   const history = `Their history takes ${total.history_estimated === true ? 'about ' : ''}${size(total.history_bytes)} more until it is compacted.`;
   return plainSummary(
     `${total.live_estimated === true ? 'About ' : ''}${size(total.live_bytes)} in ${keys}.`,

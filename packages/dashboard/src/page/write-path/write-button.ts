@@ -3,8 +3,8 @@
 import { type LogRecording, formatDuration, measureText, writeTimingOf, type WriteResponse } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { useActions } from '../action.ts';
 import type { Connection } from '../connection.ts';
-import { errorMessage } from '../text.ts';
 
 export interface DisplayedWrite {
   readonly recording: LogRecording;
@@ -26,22 +26,16 @@ export interface WriteButtonProps {
 
 export function WriteButton({ connection, recording, show }: WriteButtonProps): JSX.Element {
   const [written, setWritten] = useState<WriteResponse>();
-  const [errorText, setErrorText] = useState('');
+  const actions = useActions();
   useEffect(() => {
     if (written === undefined || recording === undefined || writeTimingOf(recording).entry <= written.after) return;
     show({ recording, written });
     setWritten(undefined);
   }, [recording, written]);
-  const write = (): void => {
-    setErrorText('');
-    connection.write().then(setWritten, (error: unknown) => setErrorText(errorMessage(error)));
+  const write = async (): Promise<string> => {
+    const response = await connection.write();
+    setWritten(response);
+    return `Acknowledged in ${measureText(formatDuration(response.ms))}.`;
   };
-  return h(
-    'span',
-    {},
-    h('button', { type: 'button', class: 'next', onClick: write }, 'Send test write'),
-    // Shown until the recording arrives.
-    h('small', { role: 'status' }, written && ` acknowledged in ${measureText(formatDuration(written.ms))}`),
-    h('span', { class: 'danger', role: 'alert' }, errorText),
-  );
+  return h('span', {}, actions.button('Send test write', write, 'next'), actions.status);
 }

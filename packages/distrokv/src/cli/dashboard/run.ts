@@ -16,7 +16,7 @@ import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { Gate, KEY_HEADER, refusal } from './gate.ts';
 
-const FORWARDED_HEADERS = ['authorization', 'content-type', 'content-length', READ_ONLY_HEADER] as const;
+const FORWARDED_HEADERS = ['authorization', 'content-type', 'content-length', 'grpc-metadata-count', READ_ONLY_HEADER] as const;
 const { timers } = createNodeEnv();
 
 export interface DashboardOptions {

@@ -1,16 +1,14 @@
 // Handlers of the `queue` commands. They use the library's own `Queue`, with values as bytes.
-import { isUtf8 } from 'node:buffer';
-import { compareBytes, fromUtf8 } from '@distrokv/base';
+import { compareBytes, utf8 } from '@distrokv/base';
 import { type Client, ClientError, createClient } from '@distrokv/client';
 import { CursorError, type JobState, KvError, type Queue, type Store, bytes, connect } from '@distrokv/kv';
-import { QueueKeys, type QueueReader, findQueues, requeueDeadJobs } from '@distrokv/proto';
+import { QueueKeys, type QueueReader, findJobIds, findQueues, isQueue, requeueDeadJobs } from '@distrokv/proto';
 import { defaultFormat } from '../admin/endpoints.ts';
 import { type Globals, readConnection } from '../client/globals.ts';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { positive } from '../quota/limit-flags.ts';
 import { STATES } from './states.ts';
-import { folderSource } from './folder-source.ts';
 import { type Job, type QueueSummary, type Style, jobJson, jobText, jobsText, jsonText, queueJson, queuesText, safe } from './print.ts';
 
 const DEFAULT_LIMIT = 20;
@@ -20,7 +18,9 @@ interface Flags {
   readonly group?: string;
   readonly limit?: string;
   readonly cursor?: string;
+  readonly contains?: string;
   readonly all?: boolean;
+  readonly allowEmpty?: boolean;
 }
 
 interface Output {
@@ -67,41 +67,58 @@ async function summarize(kv: Store, name: string, group?: string): Promise<Queue
   return { name, group, ...counts, oldestWaitingMs };
 }
 
-/** A queue is not registered anywhere, so a misspelled name looks like an empty queue. */
-async function notesIfEmpty(kv: Store, name: string): Promise<string[]> {
-  const [first] = await kv.keys({ prefix: `${name}/`, limit: 1, onUnreadable: () => undefined }).toArray();
-  return first === undefined ? [`"${safe(name)}" has no keys: it is an empty queue, or none. "distrokv queue list" finds the others.`] : [];
+function readerOf(client: Client): QueueReader {
+  return ({ key, rangeEnd }, options) => client.get(key, { rangeEnd, ...options, skipCount: true });
+}
+
+function noSuchQueue(name: string): string {
+  return `there is no queue "${safe(name)}", unless it is empty; "distrokv queue list" shows the others`;
+}
+
+/** Reading an empty queue is no error, because a script may wait for one to drain. */
+async function notesIfEmpty(client: Client, name: string): Promise<string[]> {
+  return (await isQueue(readerOf(client), name)) ? [] : [`Note: ${noSuchQueue(name)}.`];
+}
+
+async function checkQueue(client: Client, name: string, { allowEmpty = false }: Flags): Promise<void> {
+  if (!allowEmpty && !(await isQueue(readerOf(client), name)))
+    throw new CommandError('failed', `${noSuchQueue(name)}, and --allow-empty accepts an empty one`);
 }
 
 export const listQueues: Handler =
   ([folder = '']) =>
   async (kv, client) => {
-    const root = Buffer.from(folder === '' || folder.endsWith('/') ? folder : `${folder}/`).toString('latin1');
-    const found: Buffer[] = [];
-    const isComplete = await findQueues(folderSource(client), root, (name) => found.push(Buffer.from(name, 'latin1')));
+    const found: string[] = [];
+    for await (const { names } of findQueues(readerOf(client), utf8(folder.replace(/[^/]$/, '$&/')))) found.push(...names);
     const queues: QueueSummary[] = [];
-    for (const name of found.filter((each) => each.length > 0 && isUtf8(each)).sort(compareBytes))
-      queues.push(await summarize(kv, fromUtf8(name)));
-    const none = queues.length === 0 ? ['No queues were found. An empty queue has no keys.'] : [];
+    for (const name of found.sort((a, b) => compareBytes(utf8(a), utf8(b)))) queues.push(await summarize(kv, name));
     return {
-      json: { queues: queues.map(queueJson), complete: isComplete },
+      json: { queues: queues.map(queueJson), complete: true },
       text: (style) => queuesText(queues, style),
-      notes: isComplete ? none : ['The store is too large to search completely. To find more queues, name the folder that holds them.'],
+      notes: queues.length === 0 ? ['No queues were found. An empty queue has no keys.'] : [],
     };
   };
 
 export const showQueue: Handler =
   ([name = ''], { group }) =>
-  async (kv) => {
+  async (kv, client) => {
     const summary = await summarize(kv, name, group);
     const isEmpty = STATES.every((state) => summary[state] === 0);
-    return { json: queueJson(summary), text: (style) => queuesText([summary], style), notes: isEmpty ? await notesIfEmpty(kv, name) : [] };
+    return {
+      json: queueJson(summary),
+      text: (style) => queuesText([summary], style),
+      notes: isEmpty ? await notesIfEmpty(client, name) : [],
+    };
   };
 
-export const listJobs: Handler = ([name = '', only], { group, limit: limitText, cursor }) => {
+export const listJobs: Handler = ([name = '', only], { group, limit: limitText, cursor, contains }) => {
+  if (cursor !== undefined && contains !== undefined)
+    throw usage('--contains has no pages, so it takes no --cursor: raise --limit instead');
   if (cursor !== undefined && only === undefined) throw usage('--cursor needs the state of the page that printed it');
   const limit = limitText === undefined ? DEFAULT_LIMIT : positive(limitText, '--limit');
-  return async (kv) => {
+  if (contains !== undefined)
+    return searchJobs(name, contains, limit, (job) => job.state === (only ?? job.state) && job.group === (group ?? job.group));
+  return async (kv, client) => {
     const queue = queueOf(kv, name);
     let jobs: Job[] = [];
     const cursors: Partial<Record<JobState, string>> = {};
@@ -117,10 +134,28 @@ export const listJobs: Handler = ([name = '', only], { group, limit: limitText, 
     return {
       json: { jobs: jobs.map(jobJson), cursors },
       text: (style) => jobsText(jobs, style),
-      notes: jobs.length === 0 ? await notesIfEmpty(kv, name) : more,
+      notes: jobs.length === 0 ? await notesIfEmpty(client, name) : more,
     };
   };
 };
+
+function searchJobs(name: string, text: string, limit: number, isWanted: (job: Job) => boolean): ReturnType<Handler> {
+  return async (kv, client) => {
+    const [queue, found] = [queueOf(kv, name), new Map<string, Job>()];
+    for await (const { ids } of findJobIds(new QueueKeys(name, true), readerOf(client), text)) {
+      for (const job of await Promise.all(ids.map((id) => queue.get(id))))
+        if (job !== undefined && job.state !== 'done' && isWanted(job)) found.set(job.id, job);
+      if (found.size > limit) break;
+    }
+    const jobs = [...found.values()].slice(0, limit);
+    const more = found.size > limit ? ['More jobs contain that text. To see them, raise --limit.'] : [];
+    return {
+      json: { jobs: jobs.map(jobJson), complete: more.length === 0 },
+      text: (style) => jobsText(jobs, style),
+      notes: jobs.length === 0 ? await notesIfEmpty(client, name) : more,
+    };
+  };
+}
 
 export const showJob: Handler =
   ([name = '', id = '']) =>
@@ -131,14 +166,14 @@ export const showJob: Handler =
     return { json: jobJson(job), text: (style) => jobText(job, style) };
   };
 
-export const retryJobs: Handler = ([name = '', ...ids], { all = false }) => {
+export const retryJobs: Handler = ([name = '', ...ids], flags) => {
+  const { all = false } = flags;
   if (all === ids.length > 0) throw usage('queue retry needs either the IDs of dead jobs or --all');
   return async (kv, client) => {
     const queue = queueOf(kv, name);
     if (!all) return changeEach(name, ids, 'retried', 'dead job', (id) => queue.retry(id));
-    const read: QueueReader = ({ key, rangeEnd }, options) => client.get(key, { rangeEnd, ...options, skipCount: true });
-    const retried = await requeueDeadJobs(new QueueKeys(name, true), read, ({ id }) => queue.retry(id));
-    return { ...changed('retried', retried), notes: retried === 0 ? await notesIfEmpty(kv, name) : [] };
+    await checkQueue(client, name, flags);
+    return changed('retried', await requeueDeadJobs(new QueueKeys(name, true), readerOf(client), ({ id }) => queue.retry(id)));
   };
 };
 
@@ -176,12 +211,12 @@ function changed(verb: string, count: number): Output {
 
 const setPaused =
   (paused: boolean): Handler =>
-  ([name = '']) =>
-  async (kv) => {
+  ([name = ''], flags) =>
+  async (kv, client) => {
     const queue = queueOf(kv, name);
-    const notes = await notesIfEmpty(kv, name);
+    await checkQueue(client, name, flags);
     await (paused ? queue.pause() : queue.resume());
-    return { json: { name, paused }, text: () => `Queue "${safe(name)}" ${paused ? 'paused' : 'resumed'}\n`, notes };
+    return { json: { name, paused }, text: () => `Queue "${safe(name)}" ${paused ? 'paused' : 'resumed'}\n` };
   };
 
 export const pauseQueue: Handler = setPaused(true);

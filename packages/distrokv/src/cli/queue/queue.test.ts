@@ -39,10 +39,8 @@ test('queues are found and counted, and jobs are listed, shown, cancelled and re
   }
   for (const id of ['w1', 'w2']) await mails.send('waits', { id, group: 'bob' });
   await mails.send('later', { id: 'later', delay: new Date('2100-01-01') });
-  // The search must get past a folder that fills a page.
-  for (const folder of ['a/1/', 'a/2/', 'a/3/']) await kv.setMany(Array.from({ length: 80 }, (_, i) => [`${folder}${i}`, ''] as const));
 
-  assert.match(await run('pause other'), /^Queue "other" paused\n"other" has no keys/);
+  assert.match(await run('pause other --allow-empty'), /^Queue "other" paused\n$/);
   assert.match(await run('list'), /^other\t0\t0\t0\t0\t0\ttrue\nqueues\/maïls\t2\t1\t0\t3\t\d+\tfalse\n$/);
   assert.match(
     await run('list queues', true),
@@ -143,11 +141,43 @@ test('a wrong command line is a usage error, and a missing job or queue is named
     'retry q a --all': /either the IDs of dead jobs or --all\n= 2$/,
     'retry q a': /has no dead job "a".*\n= 1$/,
     'job q a': /has no job "a".*\n= 1$/,
-    'show q': /"q" has no keys.*\n$/,
-    'show ': /"" has no keys.*\n$/,
+    'show q': /no queue "q".*\n$/,
+    'show ': /no queue "".*\n$/,
+    'jobs q dead --contains a --cursor AQ': /takes no --cursor.*\n= 2$/,
     list: /^No queues were found/,
   };
   for (const [words, expected] of Object.entries(cases)) assert.match(await run(words), expected, words);
+});
+
+test('every queue is listed among many keys, and acting on any other name fails', async (t) => {
+  const { kv, run } = await setUp(t);
+  const names = [...Array.from({ length: 250 }, (_, i) => `customers/${i}`), 'users/499/a/b/outbox'];
+  await Promise.all(names.map((name) => kv.queue(name, text).send('invoice')));
+  await Promise.all(Array.from({ length: 500 }, (_, i) => kv.set(`users/${i}/name`, '')));
+  assert.deepEqual((await run('list')).match(/^[^\t]+/gm), names.sort());
+  const before = await kv.count();
+  for (const name of ['customers/1/', 'customers', 'users/1', 'typo'])
+    for (const words of [`pause ${name}`, `resume ${name}`, `retry ${name} --all`])
+      assert.match(await run(words), /^Error: there is no queue .*--allow-empty.*\n= 1$/, words);
+  assert.equal(await kv.count(), before);
+  assert.equal(await run('pause customers/1'), 'Queue "customers/1" paused\n');
+});
+
+test('jobs are found by a text in their values', async (t) => {
+  const { kv, run } = await setUp(t);
+  const queue = kv.queue('q', text);
+  await queue.send('to Müller', { id: 'dead' });
+  {
+    await using _failing = queue.work(() => Promise.reject(new PermanentError('down')));
+    await queue.wait('dead');
+  }
+  await Promise.all(Array.from({ length: 300 }, (_, i) => queue.send('to Meier', { id: `müller-${i}` })));
+  await queue.send('from müller', { id: 'grouped', group: 'g' });
+  await queue.send('Müller, later', { id: 'later', delay: '1h' });
+  const found = async (flags: string): Promise<string> => (await run(`jobs q ${flags} --contains MÜLLER`)).replace(/\t.*/g, '');
+  assert.equal(await found('--limit 3'), 'dead\ngrouped\nlater\n');
+  assert.deepEqual([await found('delayed'), await found('--group g')], ['later\n', 'grouped\n']);
+  assert.match(await found('--limit 1'), /^dead\nMore jobs contain/);
 });
 
 test('a job shows its steps and what it waits for, and can be run now, retried and cancelled', async (t) => {

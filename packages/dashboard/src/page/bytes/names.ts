@@ -1,0 +1,62 @@
+// Shows bytes on one line, in the notation of the command line. Different bytes never give the same text.
+import { escapedCharacters, hex, readTuple, utf8 } from '@distrokv/base';
+import { toBytes } from '../keys/bytes.ts';
+
+/** No type code of a tuple is higher. */
+const MAX_TYPE_CODE = 0x27;
+
+export function displayText(base64: string): string {
+  return escapeBytes(toBytes(base64));
+}
+
+export function displayString(text: string): string {
+  return escapeBytes(utf8(text));
+}
+
+/**
+ * Shows a key or a folder without `folder`, which it begins with. A key that ends in a `tuple()` is decoded, as in
+ * `orders/⟨"ada", 7⟩`.
+ */
+export function displayName(base64: string, folder = ''): string {
+  const [bytes, start] = [toBytes(base64), atob(folder).length];
+  const { offset = bytes.length, text = '' } = findTuple(bytes) ?? {};
+  // A browser shows a run of spaces as one, and none at the ends.
+  return (escapeBytes(bytes.subarray(start, offset)).replaceAll('⟨', '\\u27e8') + text).replace(/^ | $|(?<= ) /g, '\\x20');
+}
+
+export function escapeBytes(bytes: Uint8Array): string {
+  let text = '';
+  for (const part of escapedCharacters(bytes)) text += part === '\\' ? '\\\\' : part;
+  return text;
+}
+
+export function isEscape(part: string): boolean {
+  return part.length > 1 && part.startsWith('\\');
+}
+
+/** A key that is printable as a whole is text. In any other, a tuple begins at the first unprintable byte at the latest. */
+function findTuple(bytes: Uint8Array): { readonly offset: number; readonly text: string } | undefined {
+  const parts = [...escapedCharacters(bytes)];
+  const printable = parts.findIndex(isEscape);
+  if (printable < 0) return undefined;
+  const last = utf8(parts.slice(0, printable).join('')).length;
+  for (let offset = 0; offset <= last; offset++) {
+    if ((bytes[offset] as number) > MAX_TYPE_CODE) continue;
+    try {
+      return { offset, text: `⟨${readTuple(bytes.subarray(offset)).map(formatPart).join(', ')}⟩` };
+    } catch {
+      // No tuple begins here.
+    }
+  }
+  return undefined;
+}
+
+function formatPart(part: ReturnType<typeof readTuple>[number]): string {
+  if (typeof part === 'string') return quoteString(part);
+  if (typeof part === 'bigint') return `${part}n`;
+  return part instanceof Uint8Array ? `h'${hex(part)}'` : `${part}`;
+}
+
+export function quoteString(text: string): string {
+  return `"${displayString(text).replaceAll('"', '\\"')}"`;
+}

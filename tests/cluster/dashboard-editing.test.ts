@@ -1,0 +1,185 @@
+// Tests how the dashboard shows and edits bytes, in Chromium with the mouse. Set DISTROKV_PICTURES=DIR to save screenshots in DIR.
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { createAuthClient, createClient } from '@distrokv/client';
+import { bytes, connect, json, text, tuple } from 'distrokv';
+import { cbor } from 'distrokv/cbor';
+import { Browser, type Page } from '../support/browser.ts';
+import { TestCluster } from '../support/cluster.ts';
+import { checkBothWidths, press, pressTwice, signIn, typeInto } from '../support/dashboard.ts';
+import { waitUntil } from '../support/wait.ts';
+
+const NO_BROWSER = 'install Chromium (Debian package chromium)';
+
+async function visit(page: Page, key: string): Promise<void> {
+  await page.evaluate(`location.hash = "#keys/${key.replace(/[^/]*$/, '')}?${key}"`);
+  await page.waitFor(`document.querySelector('.value h1')?.textContent === '${key}'`);
+}
+
+test('keys and values are shown as they are stored, and any value can be downloaded', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip(NO_BROWSER);
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  const order = { placed: new Date('2026-05-01'), cents: 1250n, items: new Map([['tea', 2]]) };
+  await kv.space('orders/', cbor(), tuple()).setMany(Array.from({ length: 450 }, (_, i) => [['ada', 1 + i], order] as const));
+  const blob = Uint8Array.from({ length: 300_000 }, (_, i) => i * i + (i >> 8));
+  await kv.space('values/', bytes).set('blob', blob);
+  await kv.set('values/json', `${'earlier '.repeat(64)}THE END.`);
+  await kv.set('values/json', '{"price":1.10,"b":1e400,"10":1,"2":2}');
+  await kv.set('values/name', 'Frau Müller\r\n\\r');
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#keys/orders/`);
+  await press(page, '⟨"ada", 2⟩');
+  await page.waitForText(/2026-05-01T00:00:00.000Z[^]*"cents": .* 1250 [^]*"tea": 2[^]*decoded as CBOR/);
+  await checkBothWidths(page, 'bytes-cbor');
+  await pressTwice(page, 'Show more');
+  const names = await page.evaluate<string[]>(`[...document.querySelectorAll('.keys-list li')].map((row) => row.innerText)`);
+  assert.deepEqual([names.length, new Set(names).size], [400, 400]);
+
+  await visit(page, 'values/json');
+  await page.waitForText(/"price": 1\.10,\s+"b": 1e400,\s+"10": 1,\s+"2": 2\s+}\s+The indentation is not part of the value/);
+  await press(page, 'Show previous versions');
+  assert.doesNotMatch(await page.waitForText(/earlier .*…/), /THE END/);
+  await page.evaluate(`document.querySelector('.history summary').click()`);
+  await page.waitForText(/THE END\./);
+  await checkBothWidths(page, 'bytes-history');
+
+  await browser.send('Browser.setDownloadBehavior', { behavior: 'allow', downloadPath: cluster.directory, eventsEnabled: false });
+  await visit(page, 'values/blob');
+  await page.waitForText(/00 01 04 09[^]*Only the first 128 KiB of 293 KiB are shown/);
+  await press(page, 'Download');
+  const file = join(cluster.directory, 'values blob.bin');
+  await waitUntil('the file is downloaded', () => existsSync(file));
+  assert.ok(readFileSync(file).equals(blob));
+
+  await typeInto(page, '[type=search]', 'MÜLLER\n');
+  await press(page, 'values/name');
+  await page.waitForText(/Frau Müller\\r\n\\r/);
+  assert.equal(await page.evaluate(`document.querySelectorAll('pre mark').length`), 1);
+});
+
+test('an edit changes only what was typed, and JSON stays JSON unless the user insists', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip(NO_BROWSER);
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  const [mail, users] = ['To: ada\r\n\r\nThank you.\nThe shop', kv.space('users/', json())];
+  await kv.set('mail', mail);
+  await users.set('ada', { name: 'Ada' });
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#keys/?mail`);
+  await press(page, 'Edit');
+  await typeInto(page, 'textarea', 's');
+  await checkBothWidths(page, 'editor');
+  await pressTwice(page, 'Save');
+  await page.waitForText(/Saved\./);
+  assert.equal(await kv.get('mail'), `${mail}s`);
+
+  await visit(page, 'users/ada');
+  await press(page, 'Edit');
+  await typeInto(page, 'textarea', '{"name":"Eve",}', { replaces: true });
+  await press(page, 'Save');
+  await page.waitForText(/This value is not valid JSON, but the stored one is\./);
+  await press(page, 'Cancel');
+  await press(page, 'Discard');
+  await press(page, 'Discard the draft');
+  await press(page, 'New key');
+  await press(page, 'Save');
+  await page.waitForText(/users\/ is the name of a folder\./);
+  await page.pressKey('Escape');
+  await page.waitFor(`document.querySelector('dialog') === null`);
+  await typeInto(page, '[name=key]', 'bob');
+  await typeInto(page, 'textarea', 'Bob');
+  await press(page, 'Save');
+  await page.waitForText(/This value is not valid JSON, but that of users\/ada is\./);
+  assert.deepEqual(await users.list().toArray(), [['ada', { name: 'Ada' }]]);
+  await press(page, 'Save anyway');
+  await page.waitForText(/users\/bob[^]*Bob/);
+  assert.equal(await kv.get('users/bob'), 'Bob');
+});
+
+test('a deleted key can be restored or created again, whoever has deleted it', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip(NO_BROWSER);
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  await using client = createClient({ endpoints: cluster.endpoints });
+  await kv.set('lost', 'long ago');
+  await kv.delete('lost');
+  await kv.set('token', 'abc', { ttl: '1h' });
+  await client.compact((await client.put('color', 'blue')).header?.revision ?? 0);
+  await kv.delete('token');
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#keys/?lost`);
+  await page.waitForText(/This key does not exist\./);
+  await visit(page, 'token');
+  await press(page, 'Restore');
+  await press(page, 'Restore without expiry');
+  await page.waitForText(/Restored\./);
+  assert.equal(await kv.get('token'), 'abc');
+
+  await visit(page, 'color');
+  for (const label of ['Delete', 'Delete the key']) await press(page, label);
+  await page.waitForText(/This key has been deleted[^]*blue/);
+  await checkBothWidths(page, 'deleted');
+  await press(page, 'New key');
+  await typeInto(page, '[name=key]', 'color');
+  await typeInto(page, 'textarea', 'green');
+  await press(page, 'Save');
+  assert.doesNotMatch(await page.waitForText(/green[^]*History/), /deleted|does not exist/);
+});
+
+test('a draft outlives another key, a deletion and a session, and the next user sees neither it nor the queues', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip(NO_BROWSER);
+  await using cluster = await TestCluster.start(1, ['--bcrypt-cost=4']);
+  const { endpoints } = cluster;
+  await using auth = createAuthClient({ endpoints });
+  for (const name of ['root', 'ada', 'bob']) {
+    await auth.addUser(name, name);
+    await auth.addRole(name);
+    await auth.grantRole(name, name);
+  }
+  await auth.grant('ada', 'readwrite', 'ada/', { prefix: true });
+  for (const role of ['ada', 'bob']) await auth.grant(role, 'readwrite', 'notes/', { prefix: true });
+  await auth.enable();
+  const login = { endpoints, username: 'root', password: 'root' };
+  await using rootClient = createClient(login);
+  await using root = createAuthClient(login);
+  await using kv = await connect(rootClient);
+  for (const name of ['a', 'b']) await kv.set(`notes/${name}`, `note ${name}`);
+  await kv.queue('ada/payroll', text).send('May');
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#queues`);
+  await signIn(page, 'ada', 'wrong');
+  await page.waitForText(/The user name or the password is wrong\./);
+  await signIn(page, 'ada', 'ada');
+  await page.waitForText(/ada\/payroll/);
+  await visit(page, 'notes/a');
+  await press(page, 'Edit');
+  await typeInto(page, 'textarea', ', edited');
+  await press(page, 'b');
+  await page.waitForText(/Unsaved drafts:\s+notes\/a/);
+  assert.equal(await page.evaluate(`dispatchEvent(new Event('beforeunload', { cancelable: true }))`), false);
+  await kv.delete('notes/a');
+
+  await root.changePassword('ada', 'ada');
+  await signIn(page, 'bob', 'bob');
+  assert.doesNotMatch(await page.waitForText(/note b/), /drafts/);
+  await page.evaluate('location.hash = "#queues"');
+  assert.doesNotMatch(await page.waitForText(/No queues found|\d queue/), /payroll/);
+  await root.changePassword('bob', 'bob');
+  await signIn(page, 'ada', 'ada');
+  await page.waitForText(/ada\/payroll/);
+
+  await visit(page, 'notes/a');
+  await page.waitFor(`document.querySelector('textarea')?.value === 'note a, edited'`);
+  await press(page, 'Save');
+  await page.waitForText(/This key was deleted while you were editing it\. Nothing was saved\./);
+  await press(page, 'Save');
+  await page.waitForText(/Saved\./);
+  assert.equal(await kv.get('notes/a'), 'note a, edited');
+});
