@@ -107,6 +107,8 @@ class Flows {
       return write('refund');
     }
     await job.sleep('pause', `${random.below(200)}ms`);
+    // A message can come between the claim, which reads the trail, and the start or the timeout of the wait.
+    await timers.sleep(200 * random.float());
     await write((await job.receive('answer', { timeout: `${random.below(1000)}ms` })) === undefined ? 'timeout' : 'message');
     if (!this.#isCalm && random.chance(0.1)) throw new PermanentError('as planned');
     await write('end');
