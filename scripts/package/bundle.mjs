@@ -25,7 +25,7 @@ const chunks = {
   // Worker threads need this chunk, but not the next.
   env: [
     // `byte-size` would otherwise join `commands`, and an embedded store would load the CLI with it.
-    ...['base', 'env/node', '!base/checksum', 'distrokv/byte-size'],
+    ...['base', 'env/node', 'distrokv/byte-size'],
     ...except(within('env/node', ['lock', 'certificates/crl', 'certificates/crl-file', 'certificates/self-signed'])),
   ],
   client: [

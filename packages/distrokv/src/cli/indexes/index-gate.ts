@@ -109,7 +109,7 @@ export class IndexGate {
    * records here, so its indexes become invalid. Returns false, without writing, if the key does not hold a definition.
    */
   async putDefinition(name: Uint8Array, definition: Uint8Array): Promise<boolean> {
-    const { invalidation } = await import('@distrokv/kv');
+    const { invalidation } = await import('./invalidation.ts');
     const success = invalidation(name, definition, { deletesEntries: true });
     if (success === undefined) return false;
     if (this.#options.invalidateIndexes) await this.#plain.txn({ compare: [mentioning(definitionKeyOf(name))], success });
@@ -148,7 +148,7 @@ export class IndexGate {
   ): Promise<O | undefined> {
     const prefix = quote(recordsPrefixOf((definitions[0] as Definition).name));
     if (!this.#options.invalidateIndexes) throw new CommandError('failed', `write bypasses an index: ${bypassAdvice(prefix)}`);
-    const { invalidation } = await import('@distrokv/kv');
+    const { invalidation } = await import('./invalidation.ts');
     const marks = definitions.flatMap(({ name, value }) => invalidation(name, value, { deletesEntries: false }) ?? []);
     const response = await send({
       compare: definitions.map(({ key, modRevision: value }) =>
