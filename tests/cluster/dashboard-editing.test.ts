@@ -50,6 +50,13 @@ test('keys and values are shown as they are stored, and any value can be downloa
   await browser.send('Browser.setDownloadBehavior', { behavior: 'allow', downloadPath: cluster.directory, eventsEnabled: false });
   await visit(page, 'values/blob');
   await page.waitForText(/00 01 04 09[^]*Only the first 128 KiB of 293 KiB are shown/);
+  // An idle page renders several times between two polls of the key, and must not decode the value again.
+  await page.evaluate(
+    '{ const decode = atob; window.decoded = 0; window.atob = (text) => ((window.decoded += text.length), decode(text)); }',
+  );
+  const sent = page.requests.length;
+  await waitUntil('the page has polled twice', () => page.requests.length >= sent + 2);
+  assert.ok((await page.evaluate<number>('window.decoded')) < blob.length);
   await press(page, 'Download');
   const file = join(cluster.directory, 'values blob.bin');
   await waitUntil('the file is downloaded', () => existsSync(file));

@@ -37,7 +37,7 @@ test('the Usage page shows folders, quotas and traffic as text, and narrows to a
     await page.waitForText(
       /1\.1 MiB in 7\d keys\.[^]*shop\/\s+60 keys, 88\d KiB of live data, 0 B of history\s+88\d KiB\s+search\/\s+10 keys, 293 KiB of live data, 293 KiB of history\s+586 KiB/,
     );
-    await page.waitForText(/<img src onerror=alert\(1\)>\\u\{202e\}\/[^]*Quotas[^]*shop\/\s+88\d KiB of 977 KiB\s+90 %/);
+    await page.waitForText(/<img src onerror=alert\(1\)>\\u202e\/[^]*Quotas[^]*shop\/\s+88\d KiB of 977 KiB\s+90 %/);
     await page.waitForText(/Busiest clients[^]*127\.0\.0\.1[^]*Busiest folders[^]*jobs\/\s+[1-9][\d.]* writes\/s/);
     assert.equal(await page.evaluate('document.querySelectorAll("main img").length'), 0);
     await saveScreenshot(page, 'usage');

@@ -65,6 +65,7 @@ async function* scan(read: QueueReader, whole: KeyRange, firstKeys: number): Asy
     const names: string[] = [];
     for (const { key } of page) {
       const text = fromUtf8(key);
+      if (text.search(AFTER_NAME) < 0) continue;
       // A queue's name can contain the name of a folder, as in `app/schedule`, so the longest name comes first.
       for (const { index, 1: folder, 2: single = '' } of [...text.matchAll(AFTER_NAME)].reverse()) {
         const name = text.slice(0, index);
