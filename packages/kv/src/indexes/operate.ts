@@ -111,7 +111,8 @@ export async function rollBack(store: Store, prefix: Uint8Array): Promise<{ read
   const refuse = (reason: string): KvError => new KvError('refused', `cannot roll back ${quote(prefix)}: ${reason}`);
   for (;;) {
     const view = await table?.load({});
-    if (table === undefined || view?.state === undefined) throw refuse('it is not an indexed space; "distrokv index list" shows them');
+    if (table === undefined || view?.state === undefined)
+      throw refuse('it is not an indexed space, whose prefix ends in "/"; "distrokv index list" shows them');
     const { version } = view.state;
     const next = rolledBack(view.state);
     const wayOn = `deploy the previous build with its version raised to ${version + 1}`;
@@ -119,6 +120,7 @@ export async function rollBack(store: Store, prefix: Uint8Array): Promise<{ read
       throw refuse(
         `version ${version} has a rewrite, and its records cannot get their old form back; if it can read the new one, ${wayOn}`,
       );
+    if (next === 'unrecorded') throw refuse(`an earlier release has migrated it, and has not recorded what it replaced; ${wayOn}`);
     if (next === 'undone') throw refuse(`its last migration has been undone already; to go back further, ${wayOn}`);
     if (await table.migrators.isAnyAlive({})) throw refuse(`a process is migrating it to version ${version}; stop that build first`);
     if (!(await table.store(view, next, {}, [table.migrators.noneAlive]))) continue;

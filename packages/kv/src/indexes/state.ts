@@ -125,20 +125,9 @@ export function undone(state: State): State {
 }
 
 /** Returns the state in which the last migration is undone, whether or not it has finished, or else the reason why it cannot be. */
-export function rolledBack(state: State): State | 'rewritten' | 'undone' {
-  const previous = state.rewriting ? 'rewritten' : (state.previous ?? state.replaced ?? inferredPrevious(state));
+export function rolledBack(state: State): State | 'rewritten' | 'undone' | 'unrecorded' {
+  const previous = state.rewriting ? 'rewritten' : (state.previous ?? state.replaced ?? 'unrecorded');
   return typeof previous === 'string' ? previous : undone({ ...state, previous });
-}
-
-/**
- * For a definition whose writer has not recorded what it replaced. Any earlier build that has the remaining indexes has a higher
- * version than the result, so it builds those again that were dropped. But a rewrite that has run must not run again.
- */
-function inferredPrevious({ version, minVersion, indexes: all }: State): Definition | 'rewritten' {
-  if (minVersion === version && version > 1) return 'rewritten';
-  const indexes = all.filter(({ since }) => since < version);
-  const lowest = Math.max(minVersion > 1 ? minVersion : 0, ...indexes.map(({ since }) => since - 1));
-  return { version: lowest, minVersion, rewriting: false, indexes };
 }
 
 /** Returns the state that must be stored together with a write that bypasses the indexes. The next migration builds them again. */
