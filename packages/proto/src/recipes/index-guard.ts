@@ -60,7 +60,7 @@ export function isGuardable(prefix: Uint8Array): boolean {
 export function bypassAdvice(prefix: string): string {
   return (
     `${prefix} is an indexed space; write through the result of indexed(), or with a distrokv command and --invalidate-indexes, ` +
-    'after which the application must call migrate'
+    'after which the application must call migrate; give a lock, an election or a semaphore a name outside the space'
   );
 }
 

@@ -30,7 +30,7 @@ export function runRollback(host: Host, globals: Globals, prefix: string): Promi
     if (format === 'json') return host.stdout.write(`${jsonText(toJson(result))}\n`);
     const left = result.indexes.length === 0 ? 'It has no indexes.' : `Its indexes are ${indexesText(result)}.`;
     const invalid = result.migration === undefined ? '' : ' The previous build rebuilds the invalid ones when it calls migrate.';
-    host.stdout.write(`Undid the migration of ${quote(result.prefix)} to version ${result.undone}. ${left}${invalid}\n`);
+    host.stdout.write(`Undid version ${result.undone} of ${quote(result.prefix)}. ${left}${invalid}\n`);
   });
 }
 

@@ -151,16 +151,28 @@ export class IndexGate {
     const { invalidation } = await import('./invalidation.ts');
     const marks = definitions.flatMap(({ name, value }) => invalidation(name, value, { deletesEntries: false }) ?? []);
     const response = await send({
-      compare: definitions.map(({ key, modRevision: value }) =>
-        pb.Compare.create({ key, target: pb.CompareTarget.MOD, targetUnion: { case: 'modRevision', value } }),
-      ),
+      compare: definitions.map(unchanged),
       success: [{ request: { case: 'requestTxn', value: txn } }, ...marks],
       failure: [],
     });
     const nested = response.responses[0]?.response;
     if (nested?.case !== 'responseTxn') return undefined;
-    for (const { name } of definitions) this.#report(name);
+    for (const { name } of definitions) if (!this.#reported.has(hex(name))) await this.#deleteEntries(name);
     return { ...response, succeeded: nested.value.succeeded, responses: nested.value.responses };
+  }
+
+  /**
+   * The entries hold the fields of records that may now be deleted, and a purge would keep them. This is a transaction of its own,
+   * because the command's may put entries.
+   */
+  async #deleteEntries(name: Uint8Array): Promise<void> {
+    const { invalidation } = await import('./invalidation.ts');
+    this.#report(name);
+    for (let isDone = false; !isDone;) {
+      const [definition] = await this.#read([name]);
+      const success = definition && invalidation(name, definition.value, { deletesEntries: true });
+      isDone = !definition || !success || (await this.#plain.txn({ compare: [unchanged(definition)], success })).succeeded;
+    }
   }
 
   /** Returns the definitions that guard these names. A user may have access to a folder, and none to the keys beside it. */
@@ -212,6 +224,10 @@ function possibleNames(request: Partial<keyspb.WriteRequest>): readonly Uint8Arr
     if (!names.has(hex(name))) names.set(hex(name), name);
     return names.get(hex(name));
   });
+}
+
+function unchanged({ key, modRevision: value }: Definition): pb.Compare {
+  return pb.Compare.create({ key, target: pb.CompareTarget.MOD, targetUnion: { case: 'modRevision', value } });
 }
 
 /** Returns a compare that always holds. */

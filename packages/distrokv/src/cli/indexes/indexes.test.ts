@@ -70,7 +70,9 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
       await users.by.email.find('0@');
       const before = await kv.set('marker', '');
       assert.match(await run([...argv, FLAG], stdin), output);
-      assert.deepEqual([(await kv.entry('edit.index/state')).revision, await kv.set('marker', '')], [before + 1, before + 2]);
+      assert.match((await kv.get('edit.index/state', { at: before + 1 })) ?? '', /"invalid":true/);
+      assert.equal(await kv.set('marker', ''), before + 3, 'one more revision deletes the entries');
+      assert.equal(await kv.count({ prefix: 'edit.index/by/' }), 0, 'an entry would outlast a purge');
       await assert.rejects(users.by.email.find('new@'), { kind: 'incomplete', message: /call migrate/ });
       await assert.rejects(users.set('other', user('new@')), { kind: 'incomplete' });
       assert.match(await run(['index', 'list', 'edit/']), /email \(unique, invalid\).*\tneeds migrate: 0 of 1\d\d records\n$/);
@@ -139,7 +141,13 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
       host.requestStop('enough');
       assert.equal(await code, 0, host.err);
     };
-    for (const id of ['x', 'y']) await mirror(['--prefix', 'mirrored/'], id);
+    const refused = /the destination has records under "mirrored\/users\/"/;
+    await target.set('mirrored/users/own', JSON.stringify(user('0@')));
+    await fails(['make-mirror', endpoint, '--prefix', 'mirrored/'], refused);
+    await target.delete('mirrored/users/own');
+    await mirror(['--prefix', 'mirrored/'], 'x');
+    await fails(['make-mirror', endpoint, '--prefix', 'mirrored/'], refused);
+    await mirror(['--prefix', 'mirrored/', `--rev=${await kv.set('marker', '')}`], 'y');
     assert.deepEqual(await copy.verify(), { ...CLEAN, records: 153 });
     await fails(['make-mirror', endpoint, '--prefix', 'mirrored/users/'], /is an indexed space/);
     await mirror(['--prefix', 'mirrored/users/', FLAG], 'z');
@@ -160,7 +168,7 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
       assert.equal(await run(['index', 'list', 'shop/']), 'shop/users/\t2\temail (unique), rank\tfinished\n');
       await next.set(id, user(id, { tags: [id] }));
       await assert.rejects(users.migrate(), { kind: 'outdated', message: /distrokv index rollback "shop\/users\/"/ });
-      assert.match(await run(['index', 'rollback', 'shop/users/']), /^Undid the migration of "shop\/users\/" to version 2\./);
+      assert.match(await run(['index', 'rollback', 'shop/users/']), /^Undid version 2 of "shop\/users\/"\./);
       await fails(['index', 'rollback', 'shop/users/'], /has been undone already/);
       assert.equal(await kv.count({ prefix: 'shop/users.index/by/rank/' }), 0);
       await users.migrate();
@@ -184,5 +192,11 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
     await next.migrate();
     await fails(['index', 'rollback', 'rewritten/'], /version 2 has a rewrite.* raised to 3/);
     await fails(['index', 'rollback', 'rewritten'], /it is not an indexed space/);
+  });
+
+  test('rollback does not guess what a migration of an earlier release has replaced', async () => {
+    const indexes = [{ name: 'email', unique: true, since: 2, complete: true }];
+    await kv.set('earlier.index/state', JSON.stringify({ format: 1, version: 2, minVersion: 1, rewriting: false, indexes, dropping: [] }));
+    await fails(['index', 'rollback', 'earlier/'], /has not recorded what it replaced.* raised to 3/);
   });
 });

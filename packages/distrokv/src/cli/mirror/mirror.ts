@@ -46,7 +46,7 @@ export async function runMirror(host: Host, globals: Globals, destination: strin
   const latest = (await source.get(prefix.length > 0 ? prefix : 'foo', { limit: 1 })).header?.revision ?? 0;
   await firstRemoteRequest(target.status(target.endpoints[0] ?? destination), 'dest');
   const newPrefix = flags.destPrefix === false ? EMPTY : utf8(flags.destPrefix || (flags.prefix ?? ''));
-  const indexes = new MirroredIndexes(source, prefix, newPrefix);
+  const indexes = new MirroredIndexes({ client: source, prefix }, { client: target, prefix: newPrefix });
   const gate = new IndexGate(host, target, { ...flags, copiesIndexes: (name) => indexes.has(name) });
   await using fence = new MirrorFence(gate.client, signal);
   if (compareBytes(newPrefix.subarray(0, prefix.length), prefix) === 0 && (await fence.isSameCluster(source)))
@@ -56,15 +56,17 @@ export async function runMirror(host: Host, globals: Globals, destination: strin
   const mirror: Mirror = new Mirror(host, source, signal, {
     prefix,
     newPrefix,
-    writer: new MirrorWriter((operations) => {
-      indexes.note(operations);
+    writer: new MirrorWriter(async (operations) => {
+      await mirror.retry(() => indexes.note(operations));
       return mirror.retry(() => fence.write(operations));
     }, gate.roomOf(maxOperations)),
   });
   const report = setInterval(() => host.stdout.write(`${mirror.written}\n`), REPORT_INTERVAL_MS);
   try {
     // As in etcdctl, starting at revision 1 means a full copy.
-    if (startRevision <= 1) await mirror.copy(latest);
+    indexes.isCopying = startRevision <= 1;
+    if (indexes.isCopying) await mirror.copy(latest);
+    indexes.isCopying = false;
     await mirror.follow(startRevision <= 1 ? latest + 1 : startRevision);
   } catch (error) {
     if (!signal.aborted) throw error;
