@@ -192,7 +192,12 @@ function FaultPanel({ player, selectedMember }: AppProps): ComponentChild {
   const view = recording.viewAt(selectedMember, atMs);
   const buttons = (actions: readonly FaultAction[]): ComponentChild[] =>
     actions.map(({ name, fault, hint }) =>
-      h('button', { title: hint, disabled: !player.isEditable, onClick: () => player.inject(fault) }, name),
+      // After the first click of a double click, the button may already be the opposite one.
+      h(
+        'button',
+        { title: hint, disabled: !player.isEditable, onClick: ({ detail }: MouseEvent) => detail < 2 && player.inject(fault) },
+        name,
+      ),
     );
   const others = Array.from({ length: recording.members }, (_, member) => member).filter((member) => member !== selectedMember);
   return h(

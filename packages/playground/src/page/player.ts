@@ -161,13 +161,13 @@ export class Player {
     if (!this.isEditable) return;
     const isHeld = this.closeUp?.toMs === this.atMs;
     this.#changedMs = Math.min(this.#changedMs, this.atMs);
-    if (this.scene && this.isPlaying && !this.isInPast) return this.#options.send({ kind: 'inject-now', fault });
+    const isNow = this.scene !== undefined && this.isPlaying && !this.isInPast;
     // A fault happens at a whole millisecond, and shows only if the playhead is there too.
     const atMs = (this.atMs = Math.ceil(this.atMs));
     // A replay runs to its end without further commands.
     if (this.scene) this.#requestedMs = atMs;
     this.isComplete = false;
-    this.#options.send({ kind: 'inject', fault: { ...fault, atMs } });
+    this.#options.send({ kind: isNow ? 'inject-now' : 'inject', fault: { ...fault, atMs } });
     // The user did not ask for this pause, and wants to see what the fault does.
     if (isHeld) this.play(true);
   }

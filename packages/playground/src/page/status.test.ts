@@ -112,6 +112,7 @@ for (const { name, faultOn } of BUTTONS)
         ]),
       ];
       const statuses = await checkedStatuses({ setting: { ...election.scene.setting, clients: 3, thinkMs: 150 }, faults }, 8000);
+      if (name === 'Wipe disk' && targets.length === 2) assert.match(statuses.at(-1) ?? '', /^No leader. Writes are blocked/);
       if (name === 'Kill' && targets.length === 2)
         assert.match(statuses.join('\n'), /healthy.*\nn3 still leads, but cannot .* n1 and n2 are down.\nNo leader. Writes are blocked/);
     });

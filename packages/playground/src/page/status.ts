@@ -53,7 +53,9 @@ export function statusAt(moment: Omit<Moment, 'windowMs'>): Status {
   const status = (headline: readonly Span[], ...sentences: string[]): Status => ({ headline, detail: [...sentences, ...notes].join(' ') });
 
   if (leader === undefined) {
-    if (faults.length === 0 || running.some(hasMajority)) return status([{ text: 'No leader yet.' }], 'Writes wait for an election.');
+    // Only at first is it certain that the members which are starting will come up. A wiped one needs a majority to rejoin.
+    const isBooting = faults.length === 0 && !moment.recording.leaders.some(({ atMs }) => atMs <= moment.atMs);
+    if (isBooting || running.some(hasMajority)) return status([{ text: 'No leader yet.' }], 'Writes wait for an election.');
     return status([danger('No leader. Writes are blocked.')], 'No member reaches a majority of the voters.');
   }
   const leads: Span = { text: `${leader.name} is the leader.` };

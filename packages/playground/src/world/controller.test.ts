@@ -84,6 +84,15 @@ test('a fault at the present moment discards the later faults of the scene, as i
   assert.deepEqual(changed.contents, shared.contents);
 });
 
+test('a fault that arrives while the run is being repeated waits for the playhead', async () => {
+  await preloadServer();
+  const page = new Page();
+  const kill: Fault = { kind: 'kill', atMs: 2000, machine: 0, downMs: 1e9 };
+  await page.execute({ kind: 'open', scene: { setting: { seed: 7, members: 3 }, faults: [] }, toMs: 2100 });
+  await page.execute({ kind: 'inject', fault: kill }, { kind: 'inject-now', fault: { ...kill, machine: 1 } });
+  assert.deepEqual([page.player.scene?.faults, page.player.simulatedMs], [[kill, { ...kill, machine: 1 }], 2000]);
+});
+
 const killAt = (atMs: number, machine: number): Fault => ({ kind: 'kill', atMs, machine, downMs: 400 });
 
 function planWith(features: Plan['features'], ...faults: Fault[]): Plan {

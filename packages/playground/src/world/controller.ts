@@ -95,7 +95,7 @@ export class SimulationController {
       else if (command.kind === 'trace-write') this.#traceWrite(command.seed).catch(this.#postError);
       else if (command.kind === 'run') this.#toMs = Math.max(this.#toMs, command.toMs);
       else if (command.kind === 'inject') this.#inject(command.fault);
-      else this.#inject({ ...command.fault, atMs: this.#simulation?.nowMs ?? 0 });
+      else this.#inject({ ...command.fault, atMs: Math.max(command.fault.atMs, this.#simulation?.nowMs ?? 0) });
     }
     return commands.length > 0;
   }

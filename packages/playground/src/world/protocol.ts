@@ -19,7 +19,7 @@ export type Command =
   | { readonly kind: 'run'; readonly toMs: number }
   /** Injects a fault at its `atMs`. If that is in the past, the simulation restarts and later events are discarded. */
   | { readonly kind: 'inject'; readonly fault: Fault }
-  /** Injects a fault at the simulation's current time. */
+  /** Injects a fault at the simulation's current time, or at its `atMs` if a restarted simulation has not got there yet. */
   | { readonly kind: 'inject-now'; readonly fault: Fault };
 
 export type Update =
