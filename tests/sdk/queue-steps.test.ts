@@ -5,7 +5,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { createClient } from '@distrokv/client';
 import { PermanentError, connect, json, text } from '@distrokv/kv';
@@ -101,14 +101,38 @@ for (const kind of ['distrokv', 'etcd'] as const) {
   });
 }
 
-test("the guide's parent waits for 1,000 children through kills, although one of them dies", { timeout: HANG_MS }, async (t) => {
+/** Returns the workers of the guide's recipe for many jobs. */
+function compileRecipe(t: TestContext): string {
   const page = readPages(repository).find(({ path }) => path.endsWith('waiting-for-jobs.md')) ?? assert.fail();
   const project = temporaryDirectory();
   t.after(() => rmSync(project, { recursive: true, force: true }));
   assert.deepEqual(compilePages(project, [page]), []);
-  const program = readFileSync(join(project, `page-${page.name}.js`), 'utf8')
+  return readFileSync(join(project, `page-${page.name}.js`), 'utf8')
     .replace(/await open\(.*?\);/, 'await connectWorker();')
     .replace(/^await albums\.wait[^]*/m, '');
+}
+
+test("the guide's parent is not woken by the children of a former job with its ID", { timeout: HANG_MS }, async (t) => {
+  const program = compileRecipe(t);
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints, OPTIONS);
+  const [albums, photos] = [kv.queue('queues/albums', json(), { steps: true }), kv.queue('queues/photos', json())];
+  await photos.pause();
+  using _workers = new Workers(cluster.endpoints, program);
+  await albums.send({ photos: 2 }, { id: 'album' });
+  await waitUntil('the first job waits', async () => (await albums.get('album'))?.waitingFor);
+  await albums.pause();
+  await kv.transaction((tx) => tx.cancel(albums, 'album').then(() => tx.send(albums, { photos: 10 }, { id: 'album' })));
+  await photos.resume();
+  await waitUntil('the former children have ended', async () => (await kv.count({ prefix: 'queues/photos/todo/' })) === 0);
+  await photos.pause();
+  await albums.resume();
+  await waitUntil('the second job waits or is done', async () => ['delayed', undefined].includes((await albums.get('album'))?.state));
+  assert.equal((await albums.get('album'))?.waitingFor?.kind, 'receive');
+});
+
+test("the guide's parent waits for 1,000 children through kills, although one of them dies", { timeout: HANG_MS }, async (t) => {
+  const program = compileRecipe(t);
   await using cluster = await TestCluster.start(1);
   await using kv = await connect(cluster.endpoints, OPTIONS);
   using workers = new Workers(cluster.endpoints, program);

@@ -458,7 +458,8 @@ export interface Transaction<V, K = string, In = never> {
   send<T, R = unknown>(queue: Queue<T, R>, value: NoInfer<T>, options?: SendOptions): string;
   /**
    * Like {@link Queue.cancel}, if the transaction commits. It counts as two keys read. Afterward, the transaction may send a new
-   * job with this ID. Any other combination with a `send`, `cancel` or `notify` of the same job is a `TypeError`.
+   * job with this ID, which also discards a kept result. Any other combination with a `send`, `cancel` or `notify` of the same job
+   * is a `TypeError`. So is a `cancel` or a `send` of a job in its own `job.transaction` or `onDead`.
    */
   cancel<T, R = unknown>(queue: Queue<T, R>, id: string): Promise<boolean>;
   /** Like {@link StepQueue.notify}, if the transaction commits. It counts as up to four keys read. */

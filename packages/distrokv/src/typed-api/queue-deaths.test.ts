@@ -55,6 +55,19 @@ for (const steps of [false, true]) {
     assert.deepEqual([events, await kv.get('marked')], [['handler', 'onDead no 1', 'onDead no 1', 'reported true'], '1']);
   });
 
+  test(`onDead can neither cancel nor send its own job ${kind}`, async (t) => {
+    const { kv, until, warnings } = await setUp(t);
+    const queue = kv.queue('q', text, options);
+    queue.work(() => Promise.reject(new PermanentError('no')), {
+      onDead: (tx, { id }) => (id === 'cancel' ? tx.cancel(queue, id) : tx.send(queue, '', { id })),
+    });
+    for (const id of ['cancel', 'send']) {
+      await queue.send('', { id });
+      await until(async () => (await queue.get(id))?.state === 'delayed');
+    }
+    assert.match(warnings.join(), /onDead cannot cancel their own job/);
+  });
+
   test(`dead jobs ${kind} stay, unless keepDead lets them expire`, async (t) => {
     const { kv, until, count, advance } = await setUp(t);
     const queue = kv.queue('q', text, options);

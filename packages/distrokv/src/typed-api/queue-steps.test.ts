@@ -2,9 +2,9 @@
 // tests/sdk/queue-steps.test.ts kill workers and leaders.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { deferred } from '@distrokv/base';
+import { deferred, fromUtf8 } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
-import { PermanentError, PostponeError, StepError, type StepJob, json, text } from '@distrokv/kv';
+import { KvError, PermanentError, PostponeError, StepError, type StepJob, json, text } from '@distrokv/kv';
 import { type Interceptor, setUp } from '../test-support/store-fixture.ts';
 import { memoryStore } from '../testing/index.ts';
 
@@ -20,6 +20,13 @@ async function setUpQueue(t: TestContext, interceptor?: Interceptor) {
     effects,
     /** Runs a step that notes its name. */
     note: (job: StepJob, name: string) => job.step(name, () => void effects.push(name)),
+    /** Returns a function that puts the queue's present keys again, as `export` and `import` do. */
+    async exported() {
+      const { kvs } = await fixture.admin.get('q/', { prefix: true });
+      return async (name = 'q'): Promise<void> => {
+        for (const { key, value } of kvs) await fixture.admin.put(name + fromUtf8(key).slice(1), value);
+      };
+    },
     untilState: (state: string | undefined, id = 'job') => fixture.until(async () => (await queue.get(id))?.state === state),
   };
 }
@@ -261,6 +268,86 @@ test('a cancelled run cannot store a step for the job that takes its ID', async 
   stalled.resolve();
   await untilState(undefined);
   assert.deepEqual([effects, await kv.keys({ prefix: 'written/' }).toArray(), await count('q/')], [['a old', 'a new'], ['written/new'], 0]);
+});
+
+test('a job that is imported over another with its ID gets neither its steps nor its messages, and a copy keeps its own', async (t) => {
+  const { kv, queue, effects, exported, untilState, until, count } = await setUpQueue(t);
+  const handler = async (value: string, job: StepJob): Promise<void> => {
+    const payment = await job.step('charge', () => `payment of ${value}`);
+    await job.sleep('nap', '30s');
+    effects.push(`${value}: ${payment}, ${String(await job.receive('note', { timeout: '1s' }))}`);
+  };
+  await queue.send('first', { id: 'job' });
+  const importFirst = await exported();
+  await queue.cancel('job');
+  await queue.send('second', { id: 'job' });
+  await queue.notify('job', 'note', 'for second');
+  queue.work(handler);
+  await untilState('delayed');
+  const importSecond = await exported();
+  await importFirst();
+  await until(async () => (await count('q/')) === 0);
+  await importSecond('copy');
+  kv.queue('copy', text, STEPS).work(handler);
+  await until(async () => (await count('copy/')) === 0);
+  assert.deepEqual(effects, ['first: payment of first, undefined', 'second: payment of second, for second']);
+});
+
+for (const kind of ['sleep', 'receive'] as const)
+  test(`a job that is claimed before the end of its ${kind} goes back to it, unless runNow has ended it`, async (t) => {
+    const { queue, effects, note, exported, untilState, advance, count } = await setUpQueue(t);
+    await queue.send('', { id: 'job' });
+    const importUnstarted = await exported();
+    queue.work(async (_, job) => {
+      await (kind === 'sleep' ? job.sleep('wait', '30d') : job.receive('wait', { timeout: '30d' }));
+      await note(job, 'end');
+    });
+    await untilState('delayed');
+    const before = await queue.get('job');
+    await importUnstarted();
+    await advance(5000);
+    assert.deepEqual([effects, await queue.get('job')], [[], before]);
+    await queue.runNow('job');
+    await untilState(undefined);
+    assert.deepEqual([effects, await count('q/')], [['end'], 0]);
+  });
+
+for (const steps of [false, true])
+  test(`tx.cancel and tx.send replace a job ${steps ? 'with' : 'without'} steps whose result is kept`, async (t) => {
+    const { kv, until } = await setUp(t);
+    const queue = kv.queue('q', text, { results: text, ...((steps ? STEPS : {}) as object) });
+    for (const value of ['first', 'second']) {
+      await kv.transaction((tx) => tx.cancel(queue, 'job').then(() => tx.send(queue, value, { id: 'job' })));
+      assert.equal(await kv.get('q/result/job'), undefined);
+      await using _worker = queue.work((each) => each);
+      await until(async () => (await queue.get('job'))?.result === value);
+    }
+  });
+
+test("an outage that a transaction's function throws costs an attempt", async (t) => {
+  const { queue, effects, untilState } = await setUpQueue(t);
+  const callOtherStore = (): never => {
+    effects.push('called');
+    throw new KvError('unknown-outcome', 'the other store is down', { maybeApplied: true });
+  };
+  queue.work((_, job) => job.transaction('a', callOtherStore), { attempts: 2 });
+  await queue.send('', { id: 'job' });
+  await untilState('dead');
+  assert.deepEqual(effects, ['called', 'called']);
+});
+
+test('a transaction can neither cancel nor send its own job', async (t) => {
+  const { queue, untilState } = await setUpQueue(t);
+  queue.work(
+    (method, job) =>
+      job.transaction('a', async (tx) => (method === 'cancel' ? tx.cancel(queue, job.id) : tx.send(queue, '', { id: job.id }))),
+    { attempts: 1 },
+  );
+  for (const id of ['cancel', 'send']) {
+    await queue.send(id, { id });
+    await untilState('dead', id);
+    assert.match((await queue.get(id))?.error?.message ?? '', new RegExp(`cannot ${id} their own job`));
+  }
 });
 
 for (const isApplied of [true, false])

@@ -36,12 +36,12 @@ export class DeathHook<T, R> {
     let conditions = isCurrent;
     const run = async (tx: Transaction<string>): Promise<void> => {
       // The commit of a step that has timed out may still arrive, and `onDead` must not take that step for unfinished.
-      const trail = job.trail && (await findTrail(session, keys, id, 0, {}));
-      if (trail !== undefined) conditions = [...isCurrent, nothingNewer(keys.trail(id, 'step'), trail.revision)];
+      const trail = job.trail && (await findTrail(session, keys, job.todo, 0, {}));
+      if (trail !== undefined) conditions = [...isCurrent, nothingNewer(keys.trail(job.todo, 'step'), trail.revision)];
       await this.#call(tx, statusFrom(this.#queue, reportOfDeath(job, reason), trail) as DeadJob<T>);
     };
     try {
-      await transact(run, {}, () => ({ conditions, changes }));
+      await transact(run, {}, { indexKey: keys.of('job', id), plan: () => ({ conditions, changes }) });
       return { succeeded: true };
     } catch (error) {
       if (error !== lost) throw error;

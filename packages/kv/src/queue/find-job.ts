@@ -5,6 +5,7 @@ import {
   type QueueKeys,
   type QueueSource,
   type Trail,
+  type TrailOwner,
   type mvccpb,
   etcdserverpb as pb,
   readJob,
@@ -75,12 +76,12 @@ export function findJobAt(session: Session, keys: QueueKeys, id: string, at: num
 export async function findTrail(
   session: Session,
   keys: QueueKeys,
-  id: string,
+  job: TrailOwner,
   at: number,
   options: Call,
 ): Promise<Trail & { revision: number }> {
-  const { kvs, header } = await readerOf(session, options)(keys.trail(id), { revision: at });
-  return { ...readTrail(keys, id, kvs), revision: at || (header?.revision ?? 0) };
+  const { kvs, header } = await readerOf(session, options)(keys.trail(job), { revision: at });
+  return { ...readTrail(keys, job, kvs), revision: at || (header?.revision ?? 0) };
 }
 
 function checkId(id: unknown): void {

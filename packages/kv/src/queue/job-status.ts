@@ -6,7 +6,7 @@ import { codecOfMessage } from './messages.ts';
 import type { QueueConfig } from './queue-config.ts';
 import type { FinishedStep, JobStatus } from './types.ts';
 
-export interface JobFacts extends Omit<JobReport, 'pair' | 'failure' | 'hasSteps'> {
+export interface JobFacts extends Omit<JobReport, 'pair' | 'failure' | 'token'> {
   readonly pair: { readonly value: Uint8Array };
   readonly failure: Omit<Failure, 'lane'> | undefined;
 }

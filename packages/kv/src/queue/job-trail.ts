@@ -38,7 +38,7 @@ export class JobTrail {
     this.#queue = queue;
     this.#job = job;
     this.#batcher = batcher;
-    this.#claimed = readTrail(queue.keys, job.todo.id, job.trail ?? []);
+    this.#claimed = readTrail(queue.keys, job.todo, job.trail ?? []);
     this.#length = this.#claimed.steps.length;
     this.#bytes = this.#claimed.stepBytes;
   }
@@ -70,11 +70,11 @@ export class JobTrail {
   }
 
   keyOf(name: string): Uint8Array {
-    return this.#queue.keys.inTrail(this.#job.todo.id, 'step', name);
+    return this.#queue.keys.inTrail(this.#job.todo, 'step', name);
   }
 
   messageKeyOf(name: string): Uint8Array {
-    return this.#queue.keys.inTrail(this.#job.todo.id, 'message', name);
+    return this.#queue.keys.inTrail(this.#job.todo, 'message', name);
   }
 
   /** Returns the record of the next step. Throws a TypeError if it cannot be stored. */

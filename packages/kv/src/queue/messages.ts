@@ -60,13 +60,13 @@ export async function planMessage({ session, keys }: Target, { id, name, value }
   const { revision, withSteps } = stored;
   const pair = stored.todo ?? stored.dead;
   if (pair === undefined) return { ...absenceOf(keys, stored), result: false, revision };
-  // Its trail is emptied when it gets its steps, because a former job with its ID may have left one.
+  // It has no trail until it gets its token.
   if (withSteps === undefined)
     throw new KvError(
       'conflict',
       `job ${id} of queue ${keys.name} was sent without the option steps, and takes no message until it has started; pass steps: true where it is sent`,
     );
-  const { steps, messages, messageBytes } = await findTrail(session, keys, id, revision, call);
+  const { steps, messages, messageBytes } = await findTrail(session, keys, withSteps, revision, call);
   const [step, earlier] = [steps.find((each) => each.name === name), messages.get(name)];
   const isSameJob = unchanged(pair.key, pair.modRevision);
   if (earlier !== undefined || step?.isTimedOut === true)
@@ -81,10 +81,10 @@ export async function planMessage({ session, keys }: Target, { id, name, value }
   return {
     conditions: [
       ...conditions,
-      unchanged(keys.inTrail(id, 'step', name), step?.modRevision ?? 0),
-      nothingNewer(keys.trail(id, 'message'), revision),
+      unchanged(keys.inTrail(withSteps, 'step', name), step?.modRevision ?? 0),
+      nothingNewer(keys.trail(withSteps, 'message'), revision),
     ],
-    changes: [...changes, put(keys.inTrail(id, 'message', name), value)],
+    changes: [...changes, put(keys.inTrail(withSteps, 'message', name), value)],
     result: true,
     revision,
   };

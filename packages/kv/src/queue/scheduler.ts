@@ -9,7 +9,7 @@ import { dateAt } from '../date.ts';
 import type { Session } from '../session.ts';
 import { isModifiedAt, isTooLargeError } from './requests.ts';
 import { type StoredSchedule, decodeSchedule, encodeSchedule, nextTimeMs } from './schedules.ts';
-import { checkPriority, enqueueUnlessDuplicate, laneIn } from './send.ts';
+import { checkPriority, enqueueUnlessDuplicate, keyToSend } from './send.ts';
 import { TxnBatcher } from './txn-batcher.ts';
 import { Wakeup } from './wakeup.ts';
 import { warn } from '../warnings.ts';
@@ -100,7 +100,8 @@ export class Scheduler {
     const keys = this.#keys;
     const { nextMs: dueMs, priority, value, modRevision } = schedule;
     const key = keys.of('schedule', name);
-    const job = keys.todo(`${name}@${dateAt(dueMs).toISOString()}`, laneIn(keys, priorityLane(checkPriority(priority))), dueMs);
+    const id = `${name}@${dateAt(dueMs).toISOString()}`;
+    const job = keyToSend(this.#session.env, keys, keys.todo(id, priorityLane(checkPriority(priority)), dueMs));
     const nextMs = this.#nextTimeMs(schedule, Math.max(dueMs, this.#session.env.clock.wallMs()));
     const advance = nextMs === undefined ? remove(key) : put(key, encodeSchedule({ ...schedule, nextMs }));
     return { compare: [isModifiedAt(key, modRevision)], success: [advance, enqueueUnlessDuplicate(keys, job, value)] };

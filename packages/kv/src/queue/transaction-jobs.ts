@@ -5,6 +5,7 @@
 import { defined, equalBytes, fromUtf8 } from '@distrokv/base';
 import { removalOf } from '@distrokv/proto';
 import type { Call } from '../call.ts';
+import { remove } from '../coordination/txn-builders.ts';
 import { mapKeyOf } from '../key-range.ts';
 import type { Session } from '../session.ts';
 import { type PlannedJob, asOneOperation, mergeSends, planSend } from './enqueue.ts';
@@ -29,15 +30,18 @@ export class TransactionJobs {
   readonly #session: Session;
   readonly #options: Call;
   readonly #read: ReadAt;
+  /** See `OwnJob`. */
+  readonly #ownIndexKey: Uint8Array | undefined;
   /** By index key. */
   readonly #jobs = new Map<string, Calls>();
   /** The sends that are a plain put, which the transaction buffers itself. */
   readonly #puts: NewJob[] = [];
 
-  constructor(session: Session, options: Call, read: ReadAt) {
+  constructor(session: Session, options: Call, read: ReadAt, ownIndexKey: Uint8Array | undefined) {
     this.#session = session;
     this.#options = options;
     this.#read = read;
+    this.#ownIndexKey = ownIndexKey;
   }
 
   get indexKeys(): Uint8Array[] {
@@ -46,6 +50,7 @@ export class TransactionJobs {
 
   send(job: NewJob): void {
     if (job.unlessDuplicate === undefined) return void this.#puts.push(job);
+    this.#checkNotOwn('send', job.unlessDuplicate.indexKey, job.id);
     const calls = this.#callsOn(job.unlessDuplicate.indexKey);
     if (calls.messages !== undefined) throw secondCall('send', calls);
     calls.send = calls.send === undefined ? job : mergeSends(calls.send, job);
@@ -53,6 +58,7 @@ export class TransactionJobs {
 
   cancel(queue: object, id: string): Promise<boolean> {
     const { keys } = partsOf('cancel', this.#session, queue).config;
+    this.#checkNotOwn('cancel', keys.of('job', id), id);
     const calls = this.#callsOnStored('cancel', keys.of('job', id), id);
     if (calls.messages !== undefined) throw secondCall('cancel', calls);
     calls.cancel = this.#read(async (at = 0): Promise<Decision> => {
@@ -90,9 +96,18 @@ export class TransactionJobs {
 
   async #planOne({ send, cancel, messages = new Map<string, Promise<Decision>>() }: Calls): Promise<PlannedJob[]> {
     const removal = await cancel;
-    if (send !== undefined && removal !== undefined && removal.changes.length > 0) return [asOneOperation(succession(removal, send))];
+    // A kept result is nothing to cancel, but must not make the send an ignored duplicate.
+    if (send !== undefined && removal !== undefined && (removal.changes.length > 0 || send.onDuplicate === 'ignore'))
+      return [asOneOperation(succession(removal, send))];
     const decisions = [...(removal ? [removal] : []), ...(await Promise.all(messages.values()))];
     return [...decisions.map(asOneOperation), ...(send ? [await planSend(this.#session, send, this.#options)] : [])];
+  }
+
+  #checkNotOwn(method: 'send' | 'cancel', indexKey: Uint8Array, id: string): void {
+    if (this.#ownIndexKey === undefined || !equalBytes(indexKey, this.#ownIndexKey)) return;
+    const remedy =
+      method === 'send' ? 'give the new job another ID' : 'return from the handler to end a job, or let keepDead delete a dead one';
+    throw new TypeError(`${method}: job.transaction and onDead cannot ${method} their own job ${id}; ${remedy}`);
   }
 
   #callsOn(indexKey: Uint8Array): Calls {
@@ -117,14 +132,14 @@ function resultOf(decision: Promise<Decision>): Promise<boolean> {
   return result;
 }
 
-/** Removes a job, and sends another with its ID. */
+/** Removes a job or its result, and sends another with its ID. */
 function succession({ conditions, changes }: Plan, { queue, key, value, id }: NewJob): Plan {
   const puts = putJob(queue, defined(queue.readTodo(key), 'the key of a new job'), value);
   const written = [key, queue.of('job', id)];
   const kept = changes.filter(
     ({ request }) => request?.case !== 'requestDeleteRange' || !written.some((each) => equalBytes(each, request.value.key)),
   );
-  return { conditions, changes: [...kept, ...puts, ...(queue.hasSteps ? removeLeftovers(queue, id) : [])] };
+  return { conditions, changes: [...kept, ...puts, remove(queue.of('result', id)), ...(queue.hasSteps ? removeLeftovers(queue, id) : [])] };
 }
 
 function secondCall(method: string, { indexKey }: Calls): TypeError {

@@ -1,11 +1,11 @@
 // The trail of a job with steps: one key for each step that it has stored, and one for each message that it has been sent.
 import { fromUtf8, utf8 } from '@distrokv/base';
 import type { QueueState } from './queue-jobs.ts';
-import type { QueueKeys } from './queue-keys.ts';
+import type { QueueKeys, TrailOwner } from './queue-keys.ts';
 import type { QueuePair } from './queue-reading.ts';
 import { parseRecord } from './queue-records.ts';
 
-/** The value of `_trail/<id>/step/<name>`. */
+/** The value of `_trail/<id>/<token>/step/<name>`. */
 export interface StepRecord {
   /** The number of steps before this one. */
   readonly index: number;
@@ -14,7 +14,7 @@ export interface StepRecord {
   readonly result?: unknown;
   /** The message of a final failure after which the handler has gone on. */
   readonly failure?: string;
-  /** When a sleep ends, or a `receive` times out. */
+  /** When a sleep ends, or a `receive` times out. `runNow` lowers it. */
   readonly untilMs?: number;
   readonly isTimedOut?: true;
 }
@@ -43,9 +43,9 @@ export interface TrailReport {
   readonly waitingFor: StoredStep | undefined;
 }
 
-/** `pairs` are those of `keys.trail(id)`. */
-export function readTrail(keys: QueueKeys, id: string, pairs: readonly QueuePair[]): Trail {
-  const [stepPrefix, messagePrefix] = [keys.trailPrefix(id, 'step'), keys.trailPrefix(id, 'message')];
+/** `pairs` are those of `keys.trail(job)`. */
+export function readTrail(keys: QueueKeys, job: TrailOwner, pairs: readonly QueuePair[]): Trail {
+  const [stepPrefix, messagePrefix] = [keys.trailPrefix(job, 'step'), keys.trailPrefix(job, 'message')];
   const [steps, messages] = [[] as StoredStep[], new Map<string, Uint8Array>()];
   let [stepBytes, messageBytes] = [0, 0];
   let damaged: string | undefined;

@@ -95,7 +95,7 @@ function paced<T>(load: () => Promise<T>): () => Promise<T> {
 
 export function blockedText({ count, isPartial, jobs: [first] }: BlockedGroups): string {
   if (count === 1 && first !== undefined)
-    return `Group ${displayString(first.group ?? '')} waits for ${first.hasSteps ? '' : 'the retry of '}job ${displayString(first.id)}.`;
+    return `Group ${displayString(first.group ?? '')} waits for ${first.token !== undefined ? '' : 'the retry of '}job ${displayString(first.id)}.`;
   return `${isPartial ? 'At least ' : ''}${formatNumber(count)} groups wait for a delayed job.`;
 }
 

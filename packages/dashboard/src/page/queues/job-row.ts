@@ -42,7 +42,7 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
       (pair) => setValue(pair ? h(BytesView, { value: fromBytes(pair.value), name: id }) : `The job is no longer ${state}.`),
       (error: unknown) => setValue(errorMessage(error)),
     );
-    if (job.hasSteps)
+    if (job.token !== undefined)
       void queue
         .steps(job)
         .then(stepLines, (error: unknown) => [errorMessage(error)])
@@ -100,12 +100,12 @@ function stepLines({ finished, waitingFor }: TrailReport): string[] {
   return [...lines, `${displayString(name)}: ${kind === 'sleep' ? 'sleeps' : 'waits for its message'} until ${timeText(untilMs)}`];
 }
 
-function factsOf({ state, group, priority, attempts, dueMs = 0, failure, hasSteps }: JobReport): string[] {
+function factsOf({ state, group, priority, attempts, dueMs = 0, failure, token }: JobReport): string[] {
   const made = attempts === 0 ? 'No attempts' : attempts === 1 ? '1 attempt' : `${attempts} attempts`;
   const due = `Due since ${timeText(dueMs)} (${measureText(formatDuration(Math.max(0, Date.now() - dueMs)))})`;
   const facts = {
     waiting: [made, due],
-    delayed: [made, `${hasSteps && failure === undefined ? 'Continues' : 'Next attempt'} at ${timeText(dueMs)}`],
+    delayed: [made, `${token !== undefined && failure === undefined ? 'Continues' : 'Next attempt'} at ${timeText(dueMs)}`],
     running: [`Attempt ${attempts}`, due],
     // Release 0.1.0 records nothing about a death.
     dead: failure ? [made, `Died at ${timeText(failure.timeMs)}`] : ['No reason was recorded'],

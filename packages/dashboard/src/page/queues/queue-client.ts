@@ -151,12 +151,12 @@ export class QueueClient {
       ...this.#source,
       get: async (key: Uint8Array, revision: number) => (await this.#read({ key }, { revision })).kvs[0],
     };
-    return hastenJob(this.#keys, this.#writer, () => readJob(this.#keys, withValue, id), Date.now);
+    return hastenJob(this.#keys, this.#source.read, this.#writer, () => readJob(this.#keys, withValue, id), Date.now);
   }
 
-  async steps({ id, state, dueMs }: JobReport): Promise<TrailReport> {
-    const { kvs } = await this.#read(this.#keys.trail(id));
-    return reportTrail(readTrail(this.#keys, id, kvs), state, dueMs);
+  async steps(job: JobReport): Promise<TrailReport> {
+    const { kvs } = await this.#read(this.#keys.trail(job));
+    return reportTrail(readTrail(this.#keys, job, kvs), job.state, job.dueMs);
   }
 
   retryAll(onProgress: (retried: number) => boolean): Promise<number> {

@@ -23,7 +23,7 @@ test('a failed attempt or a sleep counts as neither sent nor done', () => {
     ],
     2500,
   );
-  meter.add([remove('todo/k0/000000000000001/c'), put('todo/k0/000000000000002/c')], 2600);
+  meter.add([remove('todo/k0/000000000000001/c/0123456789abcdef'), put('todo/k0/000000000000002/c/0123456789abcdef')], 2600);
   assert.deepEqual(meter.rates(3000), { sent: 1, done: 0.5, failed: 1 });
   assert.deepEqual(meter.rates(9000), { sent: 0, done: 0, failed: 0 });
 });
