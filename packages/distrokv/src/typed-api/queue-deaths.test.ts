@@ -68,6 +68,23 @@ for (const steps of [false, true]) {
     assert.match(warnings.join(), /onDead cannot cancel their own job/);
   });
 
+  test(`an onDead that writes too much runs once and leaves a job ${kind} alive, unless the job is what does not fit`, async (t) => {
+    const { kv, admin, until, warnings } = await setUp(t);
+    const queue = kv.queue('q', text, options);
+    const calls: string[] = [];
+    queue.work(() => Promise.reject(new PermanentError('no')), {
+      onDead: (tx, { id }) => calls.push(id) && tx.set('marked', 'x'.repeat(id === 'small' ? 2 << 20 : 600 << 10)),
+    });
+    await queue.send('', { id: 'small' });
+    await until(async () => (await queue.get('small'))?.state === 'delayed');
+    assert.deepEqual(calls, ['small']);
+    assert.match(warnings.join(), /onDead has failed/);
+    for (let revision = (await admin.get('q')).header?.revision ?? 0; revision > 0; revision--)
+      assert.deepEqual((await admin.get(`${folder}small`, { revision })).kvs, []);
+    await queue.send('x'.repeat(1 << 20), { id: 'large' });
+    await until(async () => (await queue.get('large'))?.state === 'dead');
+  });
+
   test(`dead jobs ${kind} stay, unless keepDead lets them expire`, async (t) => {
     const { kv, until, count, advance } = await setUp(t);
     const queue = kv.queue('q', text, options);

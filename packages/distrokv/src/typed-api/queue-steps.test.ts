@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { deferred, fromUtf8 } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { KvError, PermanentError, PostponeError, StepError, type StepJob, json, text } from '@distrokv/kv';
-import { type Interceptor, setUp } from '../test-support/store-fixture.ts';
+import { type Fixture, type Interceptor, setUp } from '../test-support/store-fixture.ts';
 import { memoryStore } from '../testing/index.ts';
 
 const forever = new Promise<never>(() => undefined);
@@ -348,6 +348,66 @@ test('a transaction can neither cancel nor send its own job', async (t) => {
     await untilState('dead', id);
     assert.match((await queue.get(id))?.error?.message ?? '', new RegExp(`cannot ${id} their own job`));
   }
+});
+
+/** Cancels a job as a library does that knows no steps. */
+async function cancelUnaware({ admin }: Pick<Fixture, 'admin'>, id: string): Promise<void> {
+  for (const folder of ['job', 'reason']) await admin.delete(`q/${folder}/${id}`);
+}
+
+for (const order of ['send cancel', 'cancel send', 'stop send cancel start', 'send import'])
+  test(`the key of a sleeping job that is gone does not hold up its group: ${order}`, async (t) => {
+    const fixture = await setUpQueue(t);
+    const { queue, effects, exported, untilState, until, count } = fixture;
+    const start = () => queue.work((value, job) => (value === 'sleeps' ? job.sleep('nap', '30d') : void effects.push(value)));
+    await queue.send('imported', { id: 'job', group: 'other' });
+    const importFormer = await exported();
+    await queue.cancel('job');
+    const worker = start();
+    await queue.send('sleeps', { id: 'job', group: 'g' });
+    await untilState('delayed');
+    const actions: Record<string, () => unknown> = {
+      start,
+      stop: () => worker[Symbol.asyncDispose](),
+      send: () => queue.send('next', { group: 'g' }),
+      cancel: () => cancelUnaware(fixture, 'job'),
+      import: importFormer,
+    };
+    for (const name of order.split(' ')) {
+      assert.deepEqual(effects, []);
+      await actions[name]?.();
+      await fixture.advance(1000);
+    }
+    await until(async () => (await count('q/')) === 0);
+    assert.ok(effects.includes('next'));
+  });
+
+test('what is left of a dead job that is gone is not counted, and dead.clear deletes all of it', async (t) => {
+  const fixture = await setUpQueue(t);
+  const { queue, note, exported, untilState, count } = fixture;
+  await queue.send('succeeds', { id: 'overwritten' });
+  const importFormer = await exported();
+  await queue.cancel('overwritten');
+  queue.work((value, job) => note(job, 'a').then(() => assert.equal(value, 'succeeds')), { attempts: 1 });
+  for (const id of ['cancelled', 'kept', 'overwritten']) {
+    await queue.send('dies', { id });
+    await untilState('dead', id);
+  }
+  await cancelUnaware(fixture, 'cancelled');
+  await importFormer();
+  await untilState(undefined, 'overwritten');
+  assert.equal((await queue.counts()).dead, 1);
+  await queue.dead.clear({});
+  assert.equal(await count('q/'), 0);
+});
+
+test('a job that was sent without the option uses one start of the rate limit', async (t) => {
+  const { kv, queue, until, now } = await setUpQueue(t);
+  for (let i = 0; i < 4; i++) await kv.queue('q', text).send('');
+  const [startMs, windows] = [now(), [] as number[]];
+  queue.work(() => void windows.push(Math.round((now() - startMs) / 5000)), { rateLimit: { limit: 1, window: '5s' } });
+  await until(() => windows.length === 4);
+  assert.deepEqual(windows, [0, 1, 2, 3]);
 });
 
 for (const isApplied of [true, false])

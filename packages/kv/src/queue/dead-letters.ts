@@ -5,11 +5,12 @@ import { QueueKeys, nestedIds, rangePages, readFailure, readerAtOneRevision, rem
 import type { Call, Guard } from '../call.ts';
 import { bytes } from '../codecs/bytes.ts';
 import type { Codec } from '../codecs/codec.ts';
+import { removeRange } from '../coordination/txn-builders.ts';
 import { KvError, throwAfterEffect } from '../errors.ts';
 import { type Range, singleKeyRange } from '../key-range.ts';
 import type { Session } from '../session.ts';
 import type { Bounds, Space } from '../space.ts';
-import { type Condition, checkClaim, claimConditions, commit, nothingNewer } from '../spaces/commit.ts';
+import { type Condition, checkClaim, claimConditions, commit, nothingNewer, unchanged } from '../spaces/commit.ts';
 import { type Namespace, namespaceOf } from '../spaces/namespace.ts';
 import { type Companions, checkClear, clear, conditionsOfDelete, remove } from '../spaces/writes.ts';
 import { asOneOperation } from './enqueue.ts';
@@ -74,12 +75,15 @@ function removeWithSteps(
   });
 }
 
-/** Unless the job is dead, its key in `dead-steps/` is absent or a leftover, and its other keys are those of a successor. */
+/** Unless the job is dead, its key in `dead-steps/` is absent or a leftover. So is its trail, unless a successor has steps. */
 function planRemoval(keys: QueueKeys, stored: StoredJob): Plan {
   const removal = stored.withSteps && stored.dead && removalOf(keys, stored);
-  return removal
-    ? planOf(removal)
-    : { conditions: [nothingNewer(singleKeyRange(keys.of('dead-steps', stored.id)), stored.revision)], changes: [] };
+  if (removal !== undefined) return planOf(removal);
+  const { id, job, revision, withSteps } = stored;
+  return {
+    conditions: [nothingNewer(singleKeyRange(keys.of('dead-steps', id)), revision), unchanged(keys.of('job', id), job?.modRevision ?? 0)],
+    changes: withSteps ? [] : [removeRange(keys.trail({ id }))],
+  };
 }
 
 async function clearWithSteps<T>(jobs: Namespace<T, string>, keys: QueueKeys, bounds: Bounds<string>, options: Guard): Promise<number> {
