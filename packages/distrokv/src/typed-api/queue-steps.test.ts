@@ -21,7 +21,7 @@ async function setUpQueue(t: TestContext, interceptor?: Interceptor) {
     /** Runs a step that notes its name. */
     note: (job: StepJob, name: string) => job.step(name, () => void effects.push(name)),
     /** Returns a function that puts the queue's present keys again, as `export` and `import` do. */
-    async exported() {
+    exported: async () => {
       const { kvs } = await fixture.admin.get('q/', { prefix: true });
       return async (name = 'q'): Promise<void> => {
         for (const { key, value } of kvs) await fixture.admin.put(name + fromUtf8(key).slice(1), value);

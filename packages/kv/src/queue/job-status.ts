@@ -13,7 +13,7 @@ export interface JobFacts extends Omit<JobReport, 'pair' | 'failure' | 'token'> 
 
 export function statusFrom<T, R>(queue: QueueConfig<T, R>, job: JobFacts, trail?: Trail): JobStatus<T> {
   const { id, group, state, pair, priority, dueMs, attempts, progress, failure } = job;
-  const { finished, waitingFor: pending } = trail ? reportTrail(trail, state, dueMs) : {};
+  const { finished, waitingFor: pending } = trail ? reportTrail(trail, job) : {};
   return {
     id,
     ...(group !== undefined && { group }),

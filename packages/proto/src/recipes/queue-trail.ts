@@ -1,6 +1,5 @@
 // The trail of a job with steps: one key for each step that it has stored, and one for each message that it has been sent.
 import { fromUtf8, utf8 } from '@distrokv/base';
-import type { QueueState } from './queue-jobs.ts';
 import type { QueueKeys, TrailOwner } from './queue-keys.ts';
 import type { QueuePair } from './queue-reading.ts';
 import { parseRecord } from './queue-records.ts';
@@ -72,7 +71,10 @@ export function trailBytes(name: string, value: Uint8Array): number {
   return utf8(name).length + value.length;
 }
 
-export function reportTrail({ steps, messages }: Trail, state: QueueState, dueMs: number | undefined): TrailReport {
+export function reportTrail(
+  { steps, messages }: Trail,
+  { state, dueMs }: { readonly state: string; readonly dueMs: number | undefined },
+): TrailReport {
   const all = steps.map((step) => ({ ...step, message: step.kind === 'receive' ? messages.get(step.name) : undefined }));
   const last = all.at(-1);
   // A job that is delayed until another time has woken, and waits for the retry of its next step.

@@ -156,7 +156,7 @@ export class QueueClient {
 
   async steps(job: JobReport): Promise<TrailReport> {
     const { kvs } = await this.#read(this.#keys.trail(job));
-    return reportTrail(readTrail(this.#keys, job, kvs), job.state, job.dueMs);
+    return reportTrail(readTrail(this.#keys, job, kvs), job);
   }
 
   retryAll(onProgress: (retried: number) => boolean): Promise<number> {
