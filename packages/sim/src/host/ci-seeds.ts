@@ -46,7 +46,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   registrations: [58],
   'job-groups': [78],
   'job-failures': [88],
-  'job-steps': [98],
+  'job-steps': [1, 98],
   repair: [3],
   'periodic-sync': [1, 2, 5, 7],
   'exactly-once': [36],
