@@ -10,11 +10,24 @@ import type { keyspb } from '@distrokv/proto';
 import { type ServiceContext, header } from './context.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 import type { Eraser } from '../tasks/eraser.ts';
+import type { ExpiryTask } from '../tasks/expiry.ts';
+import { type Cancellable, runInSlices } from '../../common/time-slices.ts';
+
+const EXPIRY_POLL_MS = 50;
 
 type Handlers = Pick<ServiceHandlers<typeof keyspb.Keys>, 'continuePurge' | 'purge'>;
 
-export function purgeHandlers(context: ServiceContext, eraser: Eraser): Handlers {
-  const { replica, store } = context;
+export function purgeHandlers(context: ServiceContext, eraser: Eraser, expiry: ExpiryTask): Handlers {
+  const { env, replica, store } = context;
+
+  /** Other calls tolerate a key that has only just expired. Its deletion would put it into the log that the purge keeps. */
+  async function awaitExpiries(call: Cancellable): Promise<void> {
+    const { now } = expiry;
+    while ((await runInSlices(env, store.expiries.dueSince({ wallMs: 0, runningMs: 0 }, now, 1), call)).length > 0) {
+      if (call.signal.aborted) throw new GrpcError('cancelled', 'the purge was cancelled while expired keys were being deleted');
+      await env.timers.sleep(EXPIRY_POLL_MS);
+    }
+  }
 
   /** Only one member works at a time, so that the others serve at full speed. */
   async function isErasedEverywhere(revision: number, failure: string): Promise<boolean> {
@@ -32,8 +45,9 @@ export function purgeHandlers(context: ServiceContext, eraser: Eraser): Handlers
   }
 
   return {
-    async purge(_request, _call, principal) {
+    async purge(_request, call, principal) {
       await isErasedEverywhere(0, 'the purge cannot begin');
+      await awaitExpiries(call);
       // A compaction keeps the keys that changed at its own revision, so it must be at a later one than any so far.
       const request = { revision: store.state.revision + 1, physical: false };
       await replica.propose({ kind: 'raise-revision', request }, principal);

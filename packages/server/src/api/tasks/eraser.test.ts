@@ -57,6 +57,24 @@ async function threeMembers(settings: Parameters<BackupFixture['launch']>[2] = {
   return t;
 }
 
+test('a purge erases a key that has expired since the last sweep', async () => {
+  const t = new BackupFixture();
+  await t.launch({}, 'n1', NO_BACKUP);
+  await t.advance(2000);
+  const expiring = (key: Uint8Array, ttlMs: number) => ({ changes: [keyspb.KeyChange.create({ key, ttlMs, wallClock: true })] });
+  await t.waitFor(t.send(keyspb.Keys.methods.write, expiring(utf8('later'), 3_600_000)));
+  // The sweeps are 100 ms apart, so most rounds fall between two.
+  for (let round = 0; round < 5; round++) {
+    await t.advance(1020);
+    const written = t.send(keyspb.Keys.methods.write, expiring(SECRET, 1));
+    await t.advance(15);
+    await written;
+    const revision = await beginPurge(t);
+    await finishPurge(t, revision);
+    assert.deepEqual([await t.put('next'), await leftIn(t)], [revision + 1, []]);
+  }
+});
+
 test('a purge is completed by a member that has restarted since it began', async () => {
   const t = new BackupFixture();
   await t.launch({}, 'n1', NO_BACKUP);

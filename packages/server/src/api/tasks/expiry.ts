@@ -223,7 +223,9 @@ export class ExpiryTask {
         const newest = isComplete ? [] : await runInSlices(env, store.expiries.dueSince(previous ?? now, now, KEYS_OUT_OF_TURN), undefined);
         previous = now;
         const wanted = this.#takeWanted();
-        const keys = distinct([...oldest, ...newest, ...wanted.flatMap((one) => one.keys)]);
+        // An earlier batch may have deleted a wanted key, which must not enter the log again after a purge.
+        const awaited = wanted.flatMap((one) => one.keys).filter(({ key }) => store.expiries.get(key) !== undefined);
+        const keys = distinct([...oldest, ...newest, ...awaited]);
         if (keys.length > 0) await replica.propose({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys } });
         for (const one of wanted) one.isDeleted = true;
         if (isComplete) this.#swept = instant;
