@@ -1,14 +1,17 @@
 // Finds the queues of a store, and the jobs of a queue that contain a text.
 //
-// A queue is not registered anywhere, so the search reads every key, without its value. A name is a queue if a key under it has
-// a form that only a queue writes. A queue that is empty has no keys, and so cannot be told from a name that was never used.
-import { ByteSearch, EMPTY, equalBytes, fromUtf8, prefixEnd, successor, utf8 } from '@distrokv/base';
-import { isGeneratedId } from './queue-jobs.ts';
+// A queue is not registered anywhere, so the search reads every key, and the values of those whose names prove nothing. A name is
+// a queue if a key under it has a form that only a queue writes. A queue that is empty has no keys, and so cannot be told from a
+// name that was never used. An empty key `NAME/paused` may be an application's, so it gets a name listed, but proves nothing.
+import { ByteSearch, equalBytes, fromUtf8, prefixEnd, successor, utf8 } from '@distrokv/base';
+import { type QueueSource, firstKeyOf, isGeneratedId } from './queue-jobs.ts';
 import { type KeyRange, QueueKeys } from './queue-keys.ts';
 import { type QueuePair, type QueueReader, rangePages } from './queue-reading.ts';
 import { parseRecord, readFailure } from './queue-records.ts';
 
 const PAGE_KEYS = 10_000;
+/** A transaction has at most 128 operations by default. */
+const BATCH_KEYS = 64;
 /** A job's value can be as large as a request. */
 const VALUE_PAGES = { firstKeys: 10, mostKeys: 200, keysOnly: false } as const;
 /** It is the smallest key, and as the end of a range it means that there is none. */
@@ -22,10 +25,19 @@ const AFTER_NAME = new RegExp(`/(?=(${TELLING_FOLDERS.join('|')})/|(paused|windo
 const HAS_FORM: Readonly<Record<string, (pair: QueuePair) => boolean>> = {
   reason: (pair) => readFailure(pair) !== undefined,
   schedule: ({ value }) => SCHEDULE_HEADER.test(fromUtf8(value)),
-  result: ({ lease }) => lease !== 0n,
   paused: ({ value }) => value.length === 0,
-  window: ({ value }) => parseRecord(value, { startMs: 0, used: 0 }) !== undefined,
+  window: ({ value }) => parseRecord(value, { startMs: 0, used: 0, lease: '' }) !== undefined,
 };
+
+export type QueueSearchSource = Pick<QueueSource<QueuePair>, 'read' | 'getAll'>;
+
+/** A key that makes `name` a queue if it has the form of its kind. */
+interface Clue {
+  readonly key: Uint8Array;
+  readonly text: string;
+  readonly name: string;
+  readonly kind: string;
+}
 
 export interface QueueSearchPage {
   /** The queues that no earlier page had. */
@@ -34,50 +46,72 @@ export interface QueueSearchPage {
 }
 
 /** Yields the queues whose keys begin with `prefix`, once for each page of keys. */
-export function findQueues(read: QueueReader, prefix: Uint8Array): AsyncGenerator<QueueSearchPage, void, undefined> {
-  return scan(read, { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: prefixEnd(prefix) ?? ZERO }, PAGE_KEYS);
+export function findQueues(source: QueueSearchSource, prefix: Uint8Array): AsyncGenerator<QueueSearchPage, void, undefined> {
+  return scan(source, { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: prefixEnd(prefix) ?? ZERO }, PAGE_KEYS);
 }
 
-/** Whether `findQueues` would find this name. */
-export async function isQueue(read: QueueReader, name: string): Promise<boolean> {
+/** Whether `findQueues` would find this name by another key than `paused`. */
+export async function isQueue(source: QueueSearchSource, name: string): Promise<boolean> {
   const keys = new QueueKeys(name);
-  const singles = [keys.paused, keys.window].map((key) => ({ key, rangeEnd: successor(key) }));
-  for (const range of [...TELLING_FOLDERS.map((folder) => keys.range(folder)), ...singles])
-    for await (const { names } of scan(read, range, 1)) if (names.includes(name)) return true;
+  for (const range of [...TELLING_FOLDERS.map((folder) => keys.range(folder)), { key: keys.window, rangeEnd: successor(keys.window) }])
+    for await (const { names } of scan(source, range, 1)) if (names.includes(name)) return true;
   return false;
 }
 
-async function* scan(read: QueueReader, whole: KeyRange, firstKeys: number): AsyncGenerator<QueueSearchPage, void, undefined> {
+async function* scan(source: QueueSearchSource, whole: KeyRange, firstKeys: number): AsyncGenerator<QueueSearchPage, void, undefined> {
   const found = new Set<string>();
-  /** One value is read in each folder, so that a large folder named `result/` costs one request. */
-  const sampled = new Set<string>();
-  const isOfQueue = async (key: Uint8Array, text: string, name: string, kind: string): Promise<boolean> => {
-    if (kind === 'todo') return new QueueKeys(name).readTodo(key) !== undefined;
-    // Release 0.1.0 records no reason for a dead job, and runs only jobs with generated IDs.
-    if (kind === 'dead') return isGeneratedId(text.slice(`${name}/dead/`.length));
-    const sample = `${kind} ${text.slice(0, text.lastIndexOf('/'))}`;
-    if (sampled.has(sample)) return false;
-    const [pair] = (await read({ key, rangeEnd: EMPTY })).kvs;
-    if (pair !== undefined) sampled.add(sample);
-    return pair !== undefined && HAS_FORM[kind]?.(pair) === true;
-  };
-  for await (const page of rangePages(read, whole, { firstKeys, mostKeys: PAGE_KEYS })) {
+  for await (const page of rangePages(source.read, whole, { firstKeys, mostKeys: PAGE_KEYS })) {
+    const cluesOfKeys = page.map(({ key }) => cluesIn(key));
+    const unsure = cluesOfKeys.flat().filter(({ name, kind }) => kind in HAS_FORM && !found.has(name));
+    const confirmed = await confirmByValue(source, unsure);
     const names: string[] = [];
-    for (const { key } of page) {
-      const text = fromUtf8(key);
-      if (text.search(AFTER_NAME) < 0) continue;
-      // A queue's name can contain the name of a folder, as in `app/schedule`, so the longest name comes first.
-      for (const { index, 1: folder, 2: single = '' } of [...text.matchAll(AFTER_NAME)].reverse()) {
-        const name = text.slice(0, index);
-        if (found.has(name)) break;
-        if (!equalBytes(utf8(text), key) || !(await isOfQueue(key, text, name, folder ?? single))) continue;
-        found.add(name);
-        names.push(name);
-        break;
-      }
+    for (const clues of cluesOfKeys) {
+      const name = clues.find((clue) => found.has(clue.name) || confirmed.has(clue) || hasTellingName(clue))?.name;
+      if (name === undefined || found.has(name)) continue;
+      found.add(name);
+      names.push(name);
     }
     yield { names, keyCount: page.length };
   }
+}
+
+/** A queue's name can contain the name of a folder, as in `app/schedule`, so the longest name comes first. */
+function cluesIn(key: Uint8Array): Clue[] {
+  const text = fromUtf8(key);
+  if (text.search(AFTER_NAME) < 0 || !equalBytes(utf8(text), key)) return [];
+  return [...text.matchAll(AFTER_NAME)]
+    .reverse()
+    .map(({ index, 1: folder, 2: single = '' }) => ({ key, text, name: text.slice(0, index), kind: folder ?? single }));
+}
+
+function hasTellingName({ key, text, name, kind }: Clue): boolean {
+  const id = text.slice(`${name}/${kind}/`.length);
+  if (kind === 'todo') return new QueueKeys(name).readTodo(key) !== undefined;
+  // A result's value is the handler's, and release 0.1.0 writes none.
+  if (kind === 'result') return firstKeyOf(new QueueKeys(name), id) !== undefined;
+  // Release 0.1.0 records no reason for a dead job, and runs only jobs with generated IDs.
+  return kind === 'dead' && isGeneratedId(id);
+}
+
+/** Reads one value in each folder, or the next one if that key has been deleted meanwhile. */
+async function confirmByValue(source: QueueSearchSource, clues: readonly Clue[]): Promise<Set<Clue>> {
+  const folders = new Map<string, Clue[]>();
+  for (const clue of clues) {
+    const folder = `${clue.kind} ${clue.text.slice(0, clue.text.lastIndexOf('/'))}`;
+    if (folders.get(folder)?.push(clue) === undefined) folders.set(folder, [clue]);
+  }
+  const [pending, confirmed] = [[...folders.values()], new Set<Clue>()];
+  while (pending.length > 0) {
+    const batch = pending.splice(-BATCH_KEYS) as [Clue, ...Clue[]][];
+    const keys = batch.map(([{ key }]) => key);
+    const { pairs } = await source.getAll(keys, 0);
+    for (const [i, [clue, ...others]] of batch.entries()) {
+      const pair = pairs[i];
+      if (pair === undefined && others.length > 0) pending.push(others);
+      if (pair !== undefined && HAS_FORM[clue.kind]?.(pair) === true) confirmed.add(clue);
+    }
+  }
+  return confirmed;
 }
 
 /** Yields the IDs of the unfinished and dead jobs whose values contain `text` in any case, once for each page of jobs. */

@@ -8,6 +8,7 @@ import {
   QueueKeys,
   type QueuePair,
   type QueueReader,
+  type QueueSearchSource,
   type QueueSource,
   type QueueState,
   type QueueWriter,
@@ -69,18 +70,9 @@ export class QueueClient {
   readonly #source: QueueSource<QueuePair> = {
     read: (range, { sort, ...options } = {}) => this.#read(range, { ...options, ...(sort && { sortOrder: 'DESCEND' }) }),
     get: async (key, revision) => (await this.#read({ key }, { revision, keysOnly: true })).kvs[0],
-    getAll: async (keys, revision) => {
+    getAll: (keys, revision) => {
       const hasValue = (key: Uint8Array): boolean => (this.#keys.idIn('dead', key) ?? this.#keys.idIn('result', key)) !== undefined;
-      // A read-only dashboard may send no transaction, even one that only reads.
-      if (this.#connection.isReadOnly) {
-        const current = (await this.#read({ key: this.#keys.paused })).header?.revision ?? 0;
-        const pages = await Promise.all(keys.map((key) => this.#read({ key }, { revision: revision || current, keysOnly: hasValue(key) })));
-        return { revision: current, pairs: pages.map(({ kvs }) => kvs[0]) };
-      }
-      const success = keys.map((key) => ({ requestRange: { key, revision, keysOnly: hasValue(key) } }));
-      type Response = Pick<RangeResponse, 'header'> & { readonly responses: readonly { readonly response_range: RangeResponse }[] };
-      const { header, responses } = await this.#connection.call<Response>('kv/txn', { success });
-      return { revision: Number(header.revision), pairs: responses.map((response) => pairsOf(response.response_range)[0]) };
+      return readKeys(this.#connection, keys, revision, hasValue);
     },
   };
 
@@ -89,8 +81,9 @@ export class QueueClient {
     this.#connection = connection;
   }
 
+  /** It is false for a queue that has no key but `paused`. */
   exists(): Promise<boolean> {
-    return isQueue(this.#source.read, this.#keys.name);
+    return isQueue(this.#source, this.#keys.name);
   }
 
   search(text: string): ReturnType<typeof findJobIds> {
@@ -168,6 +161,11 @@ export class QueueClient {
     return removeJob(this.#keys, this.#writer, () => this.#find(id));
   }
 
+  /** Whether the key `paused` has the empty value that a queue gives it. */
+  async hasPauseKey(): Promise<boolean> {
+    return (await this.#read({ key: this.#keys.paused })).kvs[0]?.value.length === 0;
+  }
+
   async setPaused(isPaused: boolean): Promise<void> {
     await this.#connection.change(isPaused ? 'kv/put' : 'kv/deleterange', { key: this.#keys.paused });
   }
@@ -187,7 +185,34 @@ export class QueueClient {
   }
 }
 
-export async function readRange(connection: Connection, range: Partial<KeyRange>, options?: object): ReturnType<QueueReader> {
+export function searchSource(connection: Connection): QueueSearchSource {
+  return {
+    read: (range, options) => readRange(connection, range, options),
+    getAll: (keys, revision) => readKeys(connection, keys, revision, () => false),
+  };
+}
+
+async function readKeys(
+  connection: Connection,
+  keys: readonly Uint8Array[],
+  revision: number,
+  omitsValue: (key: Uint8Array) => boolean,
+): ReturnType<QueueSearchSource['getAll']> {
+  // A read-only dashboard may send no transaction, even one that only reads.
+  if (connection.isReadOnly) {
+    const current = (await readRange(connection, { key: keys[0] as Uint8Array }, { keysOnly: true })).header?.revision ?? 0;
+    const pages = await Promise.all(
+      keys.map((key) => readRange(connection, { key }, { revision: revision || current, keysOnly: omitsValue(key) })),
+    );
+    return { revision: current, pairs: pages.map(({ kvs }) => kvs[0]) };
+  }
+  const success = keys.map((key) => ({ requestRange: { key, revision, keysOnly: omitsValue(key) } }));
+  type Response = Pick<RangeResponse, 'header'> & { readonly responses: readonly { readonly response_range: RangeResponse }[] };
+  const { header, responses } = await connection.call<Response>('kv/txn', { success });
+  return { revision: Number(header.revision), pairs: responses.map((response) => pairsOf(response.response_range)[0]) };
+}
+
+async function readRange(connection: Connection, range: Partial<KeyRange>, options?: object): ReturnType<QueueReader> {
   const response = await connection.call<RangeResponse>('kv/range', { ...range, ...options });
   const { header, more = false, count = 0 } = response;
   return { header: { revision: Number(header.revision) }, kvs: pairsOf(response), more, count: Number(count) };

@@ -3,7 +3,7 @@ import { type HealthSummary, formatNumber } from '@distrokv/pictures';
 import type { JobCounts } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { useActions } from '../action.ts';
+import { type Run, useActions } from '../action.ts';
 import type { Connection } from '../connection.ts';
 import { displayName } from '../bytes/names.ts';
 import { toBase64 } from '../keys/bytes.ts';
@@ -50,7 +50,13 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
   const figure = (label: string, value: number | undefined, unit: string): JSX.Element =>
     h('div', {}, h(Figure, { measure: value === undefined ? ['–', ''] : [formatNumber(value), unit] }), h('small', {}, label));
   const lists = { queue, perform };
-  const setPaused = async (isPaused: boolean): Promise<string> => {
+  const setPaused = async (run: Run, isPaused: boolean): Promise<string> => {
+    if (!hasExisted.current && !isPaused)
+      await run.ask({
+        title: `Delete ${displayName(toBase64(`${name}/paused`))}?`,
+        detail: "That resumes the queue. But no other key shows that this is a queue, so the key may be an application's own.",
+        agree: 'Delete the key',
+      });
     await queue.setPaused(isPaused);
     return isPaused ? 'Paused.' : 'Resumed.';
   };
@@ -64,7 +70,7 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
         'p',
         { class: 'links' },
         h('a', { href: '#queues' }, 'All queues'),
-        counts && perform?.(counts.paused ? 'Resume' : 'Pause', () => setPaused(!counts.paused)),
+        counts && perform?.(counts.paused ? 'Resume' : 'Pause', (run) => setPaused(run, !counts.paused)),
       ),
     ),
     actions.status,
@@ -87,7 +93,8 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
 async function load(queue: QueueClient, hasExisted: { current: boolean }): Promise<Loaded> {
   try {
     hasExisted.current ||= await queue.exists();
-    if (!hasExisted.current) return { problem: 'No such queue. An empty queue has no keys, and appears here with its next job.' };
+    if (!hasExisted.current && !(await queue.hasPauseKey()))
+      return { problem: 'No such queue. An empty queue has no keys, and appears here with its next job.' };
     const counts = await queue.counts();
     return { counts, blocked: counts.delayed === 0 ? undefined : await queue.blockedGroups() };
   } catch (error) {

@@ -1,7 +1,7 @@
 // The Queues page: a table of the store's job queues, and the details of the one that the URL names.
 import { fromUtf8 } from '@distrokv/base';
 import { type HealthSummary, formatNumber } from '@distrokv/pictures';
-import { type QueueReader, findQueues } from '@distrokv/proto';
+import { findQueues } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { canWriteAll, readablePrefixes } from '../access.ts';
@@ -14,7 +14,7 @@ import { usePolling, whileVisible } from '../live/visibility.ts';
 import type { PageProps } from '../page-props.ts';
 import { Summary, plainSummary } from '../summary.ts';
 import { errorMessage } from '../text.ts';
-import { QueueClient, readRange } from './queue-client.ts';
+import { QueueClient, searchSource } from './queue-client.ts';
 import { COUNT_LABELS, QueueDetails } from './queue-details.ts';
 
 /** The search reads every key, so it then rests in proportion to the time that this took. */
@@ -42,12 +42,11 @@ function useQueueSearch({ state, connection }: PageProps, isWanted: boolean): Se
   /** It outlives the effect, so that returning to the table or to the tab does not end the rest. */
   const notBeforeMs = useRef(0);
   useEffect(() => {
-    const read: QueueReader = (range, options) => readRange(connection, range, options);
     const searchOnce = async (signal: AbortSignal): Promise<void> => {
       const startMs = performance.now();
       let total = 0;
       for (const prefix of readablePrefixes(state.history))
-        for await (const page of findQueues(read, toBytes(prefix))) {
+        for await (const page of findQueues(searchSource(connection), toBytes(prefix))) {
           if (signal.aborted) return;
           total += page.keyCount;
           setSearch(({ names, keyCount }) => ({

@@ -2,7 +2,17 @@
 import { compareBytes, utf8 } from '@distrokv/base';
 import { type Client, ClientError, createClient } from '@distrokv/client';
 import { CursorError, type JobState, KvError, type Queue, type Store, bytes, connect } from '@distrokv/kv';
-import { QueueKeys, type QueueReader, findJobIds, findQueues, isQueue, requeueDeadJobs } from '@distrokv/proto';
+import {
+  QueueKeys,
+  type QueueReader,
+  type QueueSearchSource,
+  findJobIds,
+  findQueues,
+  firstKeyValue,
+  isQueue,
+  etcdserverpb as pb,
+  requeueDeadJobs,
+} from '@distrokv/proto';
 import { defaultFormat } from '../admin/endpoints.ts';
 import { type Globals, readConnection } from '../client/globals.ts';
 import { CommandError, usage } from '../errors.ts';
@@ -71,17 +81,30 @@ function readerOf(client: Client): QueueReader {
   return ({ key, rangeEnd }, options) => client.get(key, { rangeEnd, ...options, skipCount: true });
 }
 
+function sourceOf(client: Client): QueueSearchSource {
+  return {
+    read: readerOf(client),
+    async getAll(keys, revision) {
+      const success = keys.map((key): pb.RequestOp => ({
+        request: { case: 'requestRange', value: pb.RangeRequest.create({ key, revision }) },
+      }));
+      const { header, responses } = await client.txn({ success }, { isReadOnly: true });
+      return { revision: header?.revision ?? 0, pairs: responses.map(firstKeyValue) };
+    },
+  };
+}
+
 function noSuchQueue(name: string): string {
   return `there is no queue "${safe(name)}", unless it is empty; "distrokv queue list" shows the others`;
 }
 
 /** Reading an empty queue is no error, because a script may wait for one to drain. */
 async function notesIfEmpty(client: Client, name: string): Promise<string[]> {
-  return (await isQueue(readerOf(client), name)) ? [] : [`Note: ${noSuchQueue(name)}.`];
+  return (await isQueue(sourceOf(client), name)) ? [] : [`Note: ${noSuchQueue(name)}.`];
 }
 
 async function checkQueue(client: Client, name: string, { allowEmpty = false }: Flags): Promise<void> {
-  if (!allowEmpty && !(await isQueue(readerOf(client), name)))
+  if (!allowEmpty && !(await isQueue(sourceOf(client), name)))
     throw new CommandError('failed', `${noSuchQueue(name)}, and --allow-empty accepts an empty one`);
 }
 
@@ -89,7 +112,7 @@ export const listQueues: Handler =
   ([folder = '']) =>
   async (kv, client) => {
     const found: string[] = [];
-    for await (const { names } of findQueues(readerOf(client), utf8(folder.replace(/[^/]$/, '$&/')))) found.push(...names);
+    for await (const { names } of findQueues(sourceOf(client), utf8(folder.replace(/[^/]$/, '$&/')))) found.push(...names);
     const queues: QueueSummary[] = [];
     for (const name of found.sort((a, b) => compareBytes(utf8(a), utf8(b)))) queues.push(await summarize(kv, name));
     return {

@@ -46,7 +46,7 @@ test('queues are found and counted, and jobs are listed, shown, cancelled and re
     await run('list queues', true),
     /^\+-.*\n\| QUEUE +\| WAITING .* OLDEST .*\n.*\n\| queues\/maïls \| +2 \|.* m?s +\| false +\|\n\+-.*\n$/,
   );
-  assert.equal(await run('resume other'), 'Queue "other" resumed\n');
+  assert.equal(await run('resume other --allow-empty'), 'Queue "other" resumed\n');
   assert.match(
     await run('list -w json'),
     /^{"queues":\[{"name":"queues\/maïls","waiting":2,.*"oldest_waiting_ms":\d+}\],"complete":true}\n$/,
@@ -155,8 +155,10 @@ test('every queue is listed among many keys, and acting on any other name fails'
   await Promise.all(names.map((name) => kv.queue(name, text).send('invoice')));
   await Promise.all(Array.from({ length: 500 }, (_, i) => kv.set(`users/${i}/name`, '')));
   assert.deepEqual((await run('list')).match(/^[^\t]+/gm), names.sort());
+  await kv.set('builds/1/result/log', 'ok', { ttl: '1h' });
+  await kv.set('player/7/paused', '');
   const before = await kv.count();
-  for (const name of ['customers/1/', 'customers', 'users/1', 'typo'])
+  for (const name of ['builds/1', 'player/7', 'customers/1/', 'customers', 'users/1', 'typo'])
     for (const words of [`pause ${name}`, `resume ${name}`, `retry ${name} --all`])
       assert.match(await run(words), /^Error: there is no queue .*--allow-empty.*\n= 1$/, words);
   assert.equal(await kv.count(), before);
