@@ -108,6 +108,86 @@ test('an edit changes only what was typed, and JSON stays JSON unless the user i
   assert.equal(await kv.get('users/bob'), 'Bob');
 });
 
+test('the editor asks before it breaks a space from a subfolder, or a CBOR value that looks like text', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip(NO_BROWSER);
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  await kv.space('users/', json()).set('us/ada', { a: 1 });
+  await kv.space('words/', cbor()).set('first', 'hello');
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#keys/users/`);
+  await press(page, 'New key');
+  await typeInto(page, '[name=key]', 'eu/eve');
+  await typeInto(page, 'textarea', '{"a":1,}');
+  await press(page, 'Save');
+  await page.waitForText(/This value is not valid JSON, but that of users\/us\/ada is\./);
+  await press(page, 'Cancel');
+
+  await visit(page, 'words/first');
+  await press(page, 'CBOR');
+  await page.waitForText(/"hello"/);
+  await press(page, 'Edit');
+  await typeInto(page, 'textarea', '!');
+  await press(page, 'Save');
+  await page.waitForText(/This value is not valid CBOR, but the stored one is\./);
+});
+
+test('repeating a change that has been applied without an answer succeeds', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip(NO_BROWSER);
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#keys/`);
+  const repeatAfterLostAnswer = async (...labels: string[]): Promise<void> => {
+    await page.evaluate(`{
+      const send = fetch;
+      window.fetch = async (url, init) => {
+        const response = await send(url, init);
+        if (!url.endsWith('kv/txn')) return response;
+        window.fetch = send;
+        throw new TypeError('the answer is lost');
+      };
+    }`);
+    for (const label of labels) await press(page, label);
+    await page.waitForText(/may or may not have been applied/);
+    for (const label of labels) await press(page, label);
+  };
+  await press(page, 'New key');
+  await typeInto(page, '[name=key]', 'color');
+  await typeInto(page, 'textarea', 'blue');
+  await repeatAfterLostAnswer('Save');
+  await page.waitForText(/blue[^]*History/);
+  await repeatAfterLostAnswer('Delete', 'Delete the key');
+  await page.waitForText(/Deleted\./);
+  await repeatAfterLostAnswer('Restore');
+  await page.waitForText(/Restored\./);
+  assert.equal(await kv.get('color'), 'blue');
+});
+
+test('a slash inside a tuple makes no folder', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip(NO_BROWSER);
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  const orders = kv.space('shop/orders/', text, tuple());
+  await orders.setMany([[['ada', 1], 'a'], [['ada', 15.5], 'b'], ...Array.from({ length: 250 }, (_, i) => [[`b${i}/x`], 'c'] as const)]);
+  await kv.set('shop/orders/old/1', '');
+  await kv.space('urls/', text, tuple()).set(['https://a/b'], '');
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#keys/`);
+  await press(page, 'urls/');
+  await page.waitForText(/⟨"https:\/\/a\/b"⟩/);
+  await page.evaluate('location.hash = "#keys/shop/orders/"');
+  for (const shown of [/⟨"ada", 15\.5⟩/, /⟨"b99\/x"⟩/]) {
+    await page.waitForText(shown);
+    await press(page, 'Show more');
+  }
+  await page.waitForText(/▸ old\//);
+  const names = await page.evaluate<string[]>(`[...document.querySelectorAll('.keys-list li')].map((row) => row.innerText)`);
+  assert.deepEqual([names.length, new Set(names).size], [253, 253]);
+});
+
 test('a deleted key can be restored or created again, whoever has deleted it', async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip(NO_BROWSER);

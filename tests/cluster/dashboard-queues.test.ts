@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { PermanentError, connect, text } from '@distrokv/kv';
 import { Browser } from '../support/browser.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { checkBothWidths, clickButton, press, saveScreenshot, typeInto } from '../support/dashboard.ts';
+import { checkBothWidths, clickButton, press, pressTwice, saveScreenshot, typeInto } from '../support/dashboard.ts';
 import { HANG_MS, waitUntil } from '../support/wait.ts';
 
 const MARKUP = '<img src onerror=alert(1)>';
@@ -210,6 +210,8 @@ test('every queue is listed, a wrong name is no queue, and a job is found by its
   await page.waitForText(/251 queues\.[^]*customers\/149\s+1\b[^]*1 to 50 of 251/);
   await press(page, 'Next');
   await page.waitForText(/customers\/150[^]*51 to 100 of 251/);
+  await pressTwice(page, 'Next');
+  await page.waitForText(/151 to 200 of 251/);
   await checkBothWidths(page, 'queues-many');
   await typeInto(page, '[type=search]', 'customers/100/\n');
   assert.doesNotMatch(await page.waitForText(/customers\/100\/\s+No such queue\./), /Pause/);
@@ -256,4 +258,20 @@ test('the dashboard shows the steps of a job, and runs, retries and cancels it',
   await clickButton(page, 'Cancel job');
   await clickButton(page, 'Delete the job');
   await waitUntil('the job and its steps are deleted', async () => (await kv.count({ prefix: 'queues/' })) === 0);
+});
+
+test('a name that has only an empty key `paused` is resumed only after a question', { timeout: HANG_MS }, async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  await kv.set('player/7/paused', '');
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#queues/player/7`);
+  await press(page, 'Resume');
+  await page.waitForText(/Delete player\/7\/paused\?/);
+  assert.equal(await kv.get('player/7/paused'), '');
+  await press(page, 'Delete the key');
+  await page.waitForText(/Resumed\./);
+  assert.equal(await kv.count(), 0);
 });

@@ -20,9 +20,8 @@ const escapedBytes: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
   return byte >= 0x20 && byte < 0x7f ? character : (namedEscapes[character] ?? `\\x${byte.toString(16).padStart(2, '0')}`);
 });
 
-/** Escapes a non-ASCII character unless it is printable. */
-function escapeCharacter(character: string): string {
-  if (printable.test(character)) return character;
+/** Escapes a non-ASCII character. */
+export function escapeCodePoint(character: string): string {
   const code = character.codePointAt(0) ?? 0;
   return code < 0x1_0000 ? `\\u${code.toString(16).padStart(4, '0')}` : `\\U${code.toString(16).padStart(8, '0')}`;
 }
@@ -34,7 +33,7 @@ export function* escapedCharacters(bytes: Uint8Array): Generator<string> {
     const length = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
     // Binary values can have millions of invalid bytes. Checking the next byte rejects most of them without decoding.
     const character = length > 1 && ((bytes[at + 1] ?? 0) & 0xc0) === 0x80 ? decoded(bytes.subarray(at, at + length)) : undefined;
-    yield character === undefined ? (escapedBytes[lead] as string) : escapeCharacter(character);
+    yield character === undefined ? (escapedBytes[lead] as string) : printable.test(character) ? character : escapeCodePoint(character);
     at += character === undefined ? 1 : length;
   }
 }

@@ -85,23 +85,23 @@ function Status({ phase }: { readonly phase: Phase }): JSX.Element {
     { class: `outcome ${phase.kind}` },
     h('p', { role: 'status' }, textIf('busy', 'done')),
     h('p', { role: 'alert', class: 'danger' }, textIf('failed')),
-    phase.kind === 'busy' && phase.stop && button('Stop', phase.stop),
+    phase.kind === 'busy' && phase.stop && h('button', { type: 'button', onClick: phase.stop }, 'Stop'),
     phase.kind === 'asking' && h(QuestionDialog, phase),
   );
 }
 
-/** A button that changes only what the page shows. */
+/** A button that changes only what the page shows, and so takes every click, however quick. */
 export function button(label: string, onClick: () => void): JSX.Element {
-  return h('button', { type: 'button', onClick }, label);
+  return h('button', { type: 'button', 'data-repeats': true, onClick }, label);
 }
 
 /**
- * Makes buttons ignore the second click of a double click, and the repeats of a held Enter key. By then the first may have
+ * Makes all other buttons ignore the second click of a double click, and the repeats of a held Enter key. By then the first may have
  * finished, and another button may have moved under the pointer.
  */
 export function ignoreRepeatedClicks(): void {
   const ignore = (event: Event): void => {
-    if ((event.target as Element).closest('button') === null) return;
+    if ((event.target as Element).closest('button:not([data-repeats])') === null) return;
     event.preventDefault();
     event.stopPropagation();
   };

@@ -1,6 +1,7 @@
 // The application shell around every page: the navigation bar, hash-based routing and the light or dark theme.
 import { h, type JSX } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import { button } from './action.ts';
 import { type Viewer, homeFolder, isTenant } from './access.ts';
 import { displayString } from './bytes/names.ts';
 import type { ClusterState, Connection, ConnectionView } from './connection.ts';
@@ -103,5 +104,5 @@ function ThemeToggle(): JSX.Element {
     localStorage.setItem(THEME_STORAGE_KEY, isDark ? 'light' : 'dark');
     setDark(!isDark);
   };
-  return h('button', { type: 'button', onClick: toggle }, isDark ? 'Light' : 'Dark');
+  return button(isDark ? 'Light' : 'Dark', toggle);
 }

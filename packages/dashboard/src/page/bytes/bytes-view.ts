@@ -1,12 +1,12 @@
 // Shows a value in the format that suits it, says what it has cut or reformatted, and offers the exact bytes as a file.
-import { escapedCharacters, utf8 } from '@distrokv/base';
+import { utf8 } from '@distrokv/base';
 import { formatBytes, measureText } from '@distrokv/pictures';
 import { type ComponentChildren, h, type JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { download } from '../download.ts';
 import { decodeUtf8, toBytes } from '../keys/bytes.ts';
 import { describeCbor, hexDump, indentJson } from './formats.ts';
-import { isEscape } from './names.ts';
+import { isEscape, visibleCharacters } from './names.ts';
 
 /** A browser takes seconds to lay out much more. */
 const MAX_SHOWN_BYTES = 128 << 10;
@@ -57,7 +57,8 @@ function formatsOf(bytes: Uint8Array): Format[] {
   const [text, isWhole] = [decodeUtf8(bytes), shown.length === bytes.length];
   const isBinary = text === undefined || /[^\P{Cc}\t\n\r]/u.test(text);
   const json = isWhole && text !== undefined ? indentJson(text) : undefined;
-  const cbor = isWhole && isBinary ? describeCbor(bytes) : undefined;
+  const cbor = isWhole ? describeCbor(bytes) : undefined;
+  const decoded = cbor === undefined ? [] : [{ label: 'CBOR', note: 'The bytes are decoded as CBOR.', content: () => cbor }];
   const jsonNote = json === text ? '' : 'The indentation is not part of the value.';
   const plain = [
     { label: 'text', content: () => markEscapes(shown) },
@@ -65,15 +66,17 @@ function formatsOf(bytes: Uint8Array): Format[] {
   ];
   return [
     ...(json === undefined ? [] : [{ label: 'JSON', note: jsonNote, content: () => markEscapes(utf8(json)) }]),
-    ...(cbor === undefined ? [] : [{ label: 'CBOR', note: 'The bytes are decoded as CBOR.', content: () => cbor }]),
+    ...(isBinary ? decoded : []),
     ...(text === undefined ? plain.reverse() : plain),
+    // Plain text can be CBOR by accident, as `bob` is.
+    ...(isBinary ? [] : decoded),
   ];
 }
 
 /** Keeps lines and tabs. An escape is marked, so that it differs from the same characters in the value. */
 function markEscapes(bytes: Uint8Array): ComponentChildren {
   const runs: { text: string; readonly isEscaped: boolean }[] = [];
-  for (const escaped of escapedCharacters(bytes)) {
+  for (const escaped of visibleCharacters(bytes)) {
     const part = escaped === '\\n' ? '\n' : escaped === '\\t' ? '\t' : escaped;
     const last = runs.at(-1);
     if (last?.isEscaped === isEscape(part)) last.text += part;

@@ -29,6 +29,10 @@ test('a tuple is decoded after any prefix, and text is left alone', () => {
   assert.equal(displayName(toBase64("users/it's & co'"), btoa('users/')), "it's & co'");
 });
 
+test('characters that a browser does not draw are escaped', () => {
+  assert.equal(displayName(toBase64('a\ufe0f\u3164\u2800\u{e0100}é')), 'a\\ufe0f\\u3164\\u2800\\U000e0100é');
+});
+
 test('indenting JSON keeps its numbers, strings and order', () => {
   const indented = '{\n  "price": 1.10,\n  "b": 1e400,\n  "10": [\n    "a, \\"{: ",\n    []\n  ],\n  "2": 12345678901234567890\n}';
   assert.equal(indentJson('{"price":1.10, "b":1e400,"10":["a, \\"{: ",[]],"2":12345678901234567890}'), indented);

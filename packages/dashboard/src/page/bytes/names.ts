@@ -1,9 +1,11 @@
 // Shows bytes on one line, in the notation of the command line. Different bytes never give the same text.
-import { escapedCharacters, hex, readTuple, utf8 } from '@distrokv/base';
+import { escapeCodePoint, escapedCharacters, hex, readTuple, utf8 } from '@distrokv/base';
 import { toBytes } from '../keys/bytes.ts';
 
 /** No type code of a tuple is higher. */
 const MAX_TYPE_CODE = 0x27;
+/** U+2800 is the blank Braille pattern. */
+const INVISIBLE = /[\p{Default_Ignorable_Code_Point}\u2800]/u;
 
 export function displayText(base64: string): string {
   return escapeBytes(toBytes(base64));
@@ -26,8 +28,13 @@ export function displayName(base64: string, folder = ''): string {
 
 export function escapeBytes(bytes: Uint8Array): string {
   let text = '';
-  for (const part of escapedCharacters(bytes)) text += part === '\\' ? '\\\\' : part;
+  for (const part of visibleCharacters(bytes)) text += part === '\\' ? '\\\\' : part;
   return text;
+}
+
+/** Also escapes the characters that count as printable, but that a browser does not draw. */
+export function* visibleCharacters(bytes: Uint8Array): Generator<string> {
+  for (const part of escapedCharacters(bytes)) yield INVISIBLE.test(part) ? escapeCodePoint(part) : part;
 }
 
 export function isEscape(part: string): boolean {

@@ -26,7 +26,17 @@ export function decodeUtf8(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Returns the folder that a key is directly in. */
+/** Returns the folder that a key is directly in. A folder's name is text, so a slash inside a `tuple()` or other binary data ends none. */
 export function parentOf(key: string): string {
-  return btoa(atob(key).replace(/[^/]*$/, ''));
+  let parent = '';
+  for (const name of atob(key).split('/').slice(0, -1)) {
+    if (/\p{Cc}/u.test(decodeUtf8(toBytes(btoa(name))) ?? '\0')) break;
+    parent += `${name}/`;
+  }
+  return btoa(parent);
+}
+
+/** Whether a key that begins with `folder` is in none of its subfolders. */
+export function isDirectlyIn(folder: string, key: string): boolean {
+  return atob(parentOf(key)).length <= atob(folder).length;
 }

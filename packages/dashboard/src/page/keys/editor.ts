@@ -1,8 +1,9 @@
 // The editor of an existing or a new key. It saves by compare-and-swap, so it never overwrites a change that the user has not seen.
+import { utf8 } from '@distrokv/base';
 import { h, type JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { Actions, Run } from '../action.ts';
-import { isJson } from '../bytes/formats.ts';
+import { describeCbor, isJson } from '../bytes/formats.ts';
 import { displayName } from '../bytes/names.ts';
 import { takeFocus } from '../focus.ts';
 import { decodeUtf8, toBase64, toBytes } from './bytes.ts';
@@ -29,9 +30,7 @@ export function Editor({ store, actions, id, draft, setDraft, onAnswer }: Editor
     const doubt = await doubtAbout(store, key, base, value);
     const risk = 'An application that reads this key or lists its folder may fail.';
     if (doubt !== undefined) await run.ask({ title: doubt, detail: risk, agree: 'Save anyway' });
-    const { succeeded, current } = await store.replace(key, base, toBase64(value));
-    // An earlier attempt may have been applied without an answer.
-    const isSaved = succeeded || (id !== undefined && current !== undefined && (current.value ?? '') === toBase64(value));
+    const { succeeded: isSaved, current } = await store.replace(key, base, toBase64(value));
     if (isSaved) setDraft(undefined);
     else if (id !== undefined) setDraft({ base: current });
     onAnswer(current, isSaved);
@@ -79,14 +78,17 @@ export function Editor({ store, actions, id, draft, setDraft, onAnswer }: Editor
   );
 }
 
-/** A value must stay JSON if it was. A new key is compared with a key of its folder. */
+/** A value must stay JSON or CBOR if it was. A new key is compared with a key of the nearest folder. */
 async function doubtAbout(store: StoreClient, key: string, base: KeyValue | undefined, value: string): Promise<string | undefined> {
   if (base === undefined && atob(key).endsWith('/')) return `${displayName(key)} is the name of a folder.`;
   const model = base ?? (await store.neighbor(key));
   if (model === undefined) return undefined;
   const [subject, modelText] = [base ? 'the stored one' : `that of ${displayName(model.key)}`, decodeUtf8(toBytes(model.value))];
   if (modelText === undefined) return `This value is text, but ${subject} is binary.`;
-  return isJson(modelText) && !isJson(value) ? `This value is not valid JSON, but ${subject} is.` : undefined;
+  // A single digit is CBOR too, so JSON comes first.
+  if (isJson(modelText)) return isJson(value) ? undefined : `This value is not valid JSON, but ${subject} is.`;
+  const isCbor = (text: string): boolean => describeCbor(utf8(text)) !== undefined;
+  return isCbor(modelText) && !isCbor(value) ? `This value is not valid CBOR, but ${subject} is.` : undefined;
 }
 
 function describeConflict(base: KeyValue | undefined, current: KeyValue | undefined): string {

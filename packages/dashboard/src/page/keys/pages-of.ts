@@ -10,7 +10,7 @@ interface Pages<T> {
   readonly footer: JSX.Element;
 }
 
-export function usePages<T extends { readonly next?: string }>(
+export function usePages<T extends { readonly next?: string | undefined }>(
   folder: string,
   moreLabel: string,
   load: (start: string | undefined) => Promise<T>,

@@ -1,9 +1,11 @@
 // A client for the key-value and browse calls that the dashboard makes. The JSON gateway encodes 64-bit integers as
 // strings and bytes as base64, and omits fields that are zero or empty.
+import { hasKind } from '../call-error.ts';
 import type { Connection } from '../connection.ts';
-import { parentOf, toBase64 } from './bytes.ts';
+import { isDirectlyIn, parentOf, toBase64 } from './bytes.ts';
 
 const MAX_CHAIN_DEPTH = 16;
+const LIST_ROWS = 200;
 
 export interface KeyValue {
   readonly key: string;
@@ -32,7 +34,7 @@ export interface FolderListing {
   readonly folders?: readonly string[];
   readonly keys?: readonly KeyValue[];
   /** The start of the next page, or undefined on the last page. */
-  readonly next?: string;
+  readonly next?: string | undefined;
 }
 
 export interface SearchResult {
@@ -63,8 +65,18 @@ export class StoreClient {
     return this.#connection.isSignedIn;
   }
 
-  list(prefix: string, start?: string): Promise<FolderListing> {
-    return this.#connection.call('browse/list', { prefix, start, limit: 200 });
+  /** The server ends a folder at every slash, so from the first one that is part of a binary name, the keys are read instead. */
+  async list(prefix: string, start?: string): Promise<FolderListing> {
+    const listing = await this.#connection.call<FolderListing>('browse/list', { prefix, start, limit: LIST_ROWS });
+    const binary = listing.folders?.find((folder) => isDirectlyIn(prefix, folder));
+    if (binary === undefined) return listing;
+    const isBefore = (key: string): boolean => atob(key) < atob(binary);
+    const [folders = [], keys = []] = [listing.folders?.filter(isBefore), listing.keys?.filter(({ key }) => isBefore(key))];
+    const limit = LIST_ROWS - folders.length - keys.length;
+    const { kvs = [], next } = await this.#connection.call<SearchResult>('browse/search', { prefix, start: binary, limit });
+    const inSubfolder = kvs.find(({ key }) => !isDirectlyIn(prefix, key));
+    const rest = kvs.slice(0, inSubfolder && kvs.indexOf(inSubfolder)).map((pair) => ({ ...pair, value: '' }));
+    return { folders, keys: [...keys, ...rest], next: inSubfolder?.key ?? next };
   }
 
   /** Follows a chain of folders that each contain nothing but one subfolder, and returns the last of them. */
@@ -73,18 +85,27 @@ export class StoreClient {
     for (let depth = 0; depth < MAX_CHAIN_DEPTH; depth++) {
       const { folders = [], keys = [], next } = await this.#connection.call<FolderListing>('browse/list', { prefix: end, limit: 2 });
       const [only] = folders;
-      if (only === undefined || folders.length + keys.length > 1 || next !== undefined) break;
+      if (only === undefined || isDirectlyIn(end, only) || folders.length + keys.length > 1 || next !== undefined) break;
       end = only;
     }
     return end;
   }
 
-  /** Returns a key of the folder that `key` would be in. The top level does not count, because it has keys of all kinds. */
+  /**
+   * Returns a key of the nearest folder above `key` that has any, preferably one that is directly in it. The top level does not
+   * count, because it has keys of all kinds.
+   */
   async neighbor(key: string): Promise<KeyValue | undefined> {
-    const prefix = parentOf(key);
-    if (prefix === '') return undefined;
-    const first = (await this.list(prefix)).keys?.[0];
-    return first && this.get(first.key);
+    try {
+      for (let prefix = parentOf(key); prefix !== ''; prefix = parentOf(btoa(atob(prefix).slice(0, -1)))) {
+        const { keys: [direct] = [], folders: [subfolder] = [] } = await this.list(prefix);
+        if (direct !== undefined) return await this.get(direct.key);
+        if (subfolder !== undefined) for await (const [first] of this.pages(subfolder, 1)) if (first !== undefined) return first;
+      }
+    } catch (error) {
+      if (!hasKind(error, 'denied')) throw error;
+    }
+    return undefined;
   }
 
   search(prefix: string, text: string, start?: string): Promise<SearchResult> {
@@ -183,6 +204,7 @@ export class StoreClient {
   /**
    * Writes `value`, or deletes the key if `value` is undefined, provided that the key is still `expected`, or still does not
    * exist if that is undefined. A write keeps the key's lease. `current` is the key as the transaction has left it.
+   * A key that is already as wanted counts as a success, because an earlier attempt may have been applied without an answer.
    */
   async replace(
     key: string,
@@ -197,7 +219,9 @@ export class StoreClient {
       success: [value === undefined ? { request_delete_range: { key } } : { request_put: put }, read],
       failure: [read],
     });
-    return { succeeded, current: responses.at(-1)?.response_range?.kvs?.[0] };
+    const current = responses.at(-1)?.response_range?.kvs?.[0];
+    const isAsWanted = current === undefined ? value === undefined : (current.value ?? '') === value && current.lease === expected?.lease;
+    return { succeeded: succeeded || isAsWanted, current };
   }
 
   /** Reports the last version before each deletion of a key, from the start of the history until `signal` aborts. */
