@@ -27,7 +27,7 @@ test('bash completes commands, subcommands and flags', async (t) => {
       `${script}\nCOMP_WORDS=(distrokv ${words.map((word) => `'${word}'`).join(' ')})\nCOMP_CWORD=${words.length}\n_distrokv\nprintf '%s\\n' "\${COMPREPLY[@]}"\n`,
     );
   if (!complete('pu')) return t.skip('install bash');
-  assert.deepEqual(complete('pu'), ['put']);
+  assert.deepEqual(complete('pu'), ['put', 'purge']);
   assert.deepEqual(complete('--hex', 'endpoint', 'h'), ['hashkv', 'health']);
   assert.deepEqual(complete('get', 'key', '--min'), ['--min-mod-rev', '--min-create-rev']);
   assert.deepEqual(complete('get', '--endp'), ['--endpoints']);
@@ -39,7 +39,7 @@ test('fish completes commands, subcommands and flags', async (t) => {
   const complete = (line: string): string[] | undefined =>
     run('fish', `${script}\ncomplete -C '${line}'\n`)?.map((one) => one.split('\t')[0] ?? '');
   if (!complete('distrokv pu')) return t.skip('install fish');
-  assert.deepEqual(complete('distrokv pu'), ['put']);
+  assert.deepEqual(complete('distrokv pu'), ['purge', 'put']);
   assert.deepEqual(complete('distrokv endpoint h'), ['hashkv', 'health']);
   assert.deepEqual(complete('distrokv get key --min'), ['--min-create-rev', '--min-mod-rev']);
 });
