@@ -115,7 +115,7 @@ export async function rollBack(store: Store, prefix: Uint8Array): Promise<{ read
       throw refuse('it is not an indexed space, whose prefix ends in "/"; "distrokv index list" shows them');
     const { version } = view.state;
     const next = rolledBack(view.state);
-    const wayOn = `deploy the previous build with its version raised to ${version + 1}`;
+    const wayOn = `deploy the previous build without its rewrite, if it has one, and with its version raised to ${version + 1}`;
     if (next === 'rewritten')
       throw refuse(
         `version ${version} has a rewrite, and its records cannot get their old form back; if it can read the new one, ${wayOn}`,

@@ -197,6 +197,6 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
   test('rollback does not guess what a migration of an earlier release has replaced', async () => {
     const indexes = [{ name: 'email', unique: true, since: 2, complete: true }];
     await kv.set('earlier.index/state', JSON.stringify({ format: 1, version: 2, minVersion: 1, rewriting: false, indexes, dropping: [] }));
-    await fails(['index', 'rollback', 'earlier/'], /has not recorded what it replaced.* raised to 3/);
+    await fails(['index', 'rollback', 'earlier/'], /has not recorded what it replaced.* without its rewrite.* raised to 3/);
   });
 });

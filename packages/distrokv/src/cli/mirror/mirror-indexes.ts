@@ -53,7 +53,7 @@ export class MirroredIndexes {
     const own = quote(concatBytes([name, utf8('.index/')]));
     throw new CommandError(
       'failed',
-      `the destination has records under ${quote(records)}, which the copied indexes would not match: resume an earlier run with --rev, or delete the prefix ${own} there, and then ${quote(records)}`,
+      `the destination has records under ${quote(records)}, which the copied indexes would not match: pass --rev if an earlier run has printed one, or else delete the prefix ${own} there, and then ${quote(records)}`,
     );
   }
 
