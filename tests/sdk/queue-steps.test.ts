@@ -152,6 +152,7 @@ test("the guide's parent waits for 1,000 children through kills, although one of
   await waitUntil('the album is published', () => workers.output);
   assert.match(workers.output, /^(999 of 1000\n)+$/);
   await waitUntil('only the dead child and its reason are left', async () => (await kv.count({ prefix: 'queues/' })) === 2);
+  assert.equal(await kv.count({ prefix: 'broken/' }), 0);
 });
 
 test(
