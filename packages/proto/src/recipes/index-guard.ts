@@ -20,7 +20,8 @@ const STATE = utf8('.index/state');
 const RECORDS = [utf8('/'), utf8('0')] as const;
 const ENTRIES = [utf8('.index/by/'), utf8('.index/by0')] as const;
 const OWN = [utf8('.index/'), utf8('.index/r')] as const;
-const NONE: readonly Uint8Array[] = [];
+type Names = readonly Uint8Array[];
+const NONE: Names = [];
 
 /** Returns `NAME` if the space whose `NAME` is `bytes[start, end)` is indexed. Equal names should be the same array. */
 export type IndexedLookup = (bytes: Uint8Array, start: number, end: number) => Uint8Array | undefined;
@@ -64,25 +65,32 @@ export function bypassAdvice(prefix: string): string {
   );
 }
 
-/** Returns the names of the indexed spaces that a put of the key `bytes[start, end)` bypasses. It usually allocates nothing. */
-export function bypassedByKey(bytes: Uint8Array, start: number, end: number, lookUp: IndexedLookup): readonly Uint8Array[] {
-  let names = NONE;
+/**
+ * Returns `known` and the names of the indexed spaces that a put of the key `bytes[start, end)` bypasses. It allocates only for
+ * a name that it adds.
+ */
+export function bypassedByKey(bytes: Uint8Array, start: number, end: number, lookUp: IndexedLookup, known: Names = NONE): Names {
+  let names = known;
   const last = Math.min(end, start + MAX_INDEXED_PREFIX.bytes);
   for (let at = start, separators = 0; at < last; at++) {
     const byte = bytes[at];
     if (byte !== SLASH && byte !== DOT) continue;
     const name = byte === SLASH || isOwnKey(bytes, at, end) ? lookUp(bytes, start, at) : undefined;
-    if (name !== undefined) names = [...names, name];
+    if (name !== undefined && !names.includes(name)) names = [...names, name];
     if (++separators === MAX_INDEXED_PREFIX.separators) break;
   }
   return names;
 }
 
 /** Returns the names of the indexed spaces that a write bypasses. As with permissions, both branches of a transaction count. */
-export function bypassedByWrite({ txn, changes = [] }: Partial<keyspb.WriteRequest>, lookUp: IndexedLookup): readonly Uint8Array[] {
+export function bypassedByWrite({ txn, changes = [] }: Partial<keyspb.WriteRequest>, lookUp: IndexedLookup): Names {
   if (txn !== undefined && changes.length === 0 && deletesStaleEntry(txn)) return NONE;
   const names = inBranch(txn?.compare ?? [], txn?.success ?? [], changes, lookUp);
   const others = txn === undefined ? NONE : inBranch([], txn.failure, [], lookUp);
+  return union(names, others);
+}
+
+function union(names: Names, others: Names): Names {
   return others.length === 0 ? names : [...new Set([...names, ...others])];
 }
 
@@ -91,24 +99,24 @@ function inBranch(
   ops: readonly pb.RequestOp[],
   changes: readonly keyspb.KeyChange[],
   lookUp: IndexedLookup,
-): readonly Uint8Array[] {
-  let touched: Set<Uint8Array> | undefined;
-  for (const { request } of ops) for (const name of touchedBy(request, lookUp)) (touched ??= new Set()).add(name);
-  for (const { key } of changes) for (const name of bypassedByKey(key, 0, key.length, lookUp)) (touched ??= new Set()).add(name);
-  return touched === undefined ? NONE : [...touched].filter((name) => !isAllowed(name, compares, ops));
+): Names {
+  let touched = NONE;
+  for (const { request } of ops) touched = touchedBy(request, lookUp, touched);
+  for (const { key } of changes) touched = bypassedByKey(key, 0, key.length, lookUp, touched);
+  return touched.length === 0 ? NONE : touched.filter((name) => !isAllowed(name, compares, ops));
 }
 
-function touchedBy(op: pb.RequestOp['request'], lookUp: IndexedLookup): readonly Uint8Array[] {
-  if (op === undefined || op.case === 'requestRange') return NONE;
-  if (op.case === 'requestTxn') return bypassedByWrite({ txn: op.value }, lookUp);
+function touchedBy(op: pb.RequestOp['request'], lookUp: IndexedLookup, known: Names): Names {
+  if (op === undefined || op.case === 'requestRange') return known;
+  if (op.case === 'requestTxn') return union(known, bypassedByWrite({ txn: op.value }, lookUp));
   const { key } = op.value;
   return op.case === 'requestPut' || op.value.rangeEnd.length === 0
-    ? bypassedByKey(key, 0, key.length, lookUp)
-    : touchedByRange(op.value, lookUp);
+    ? bypassedByKey(key, 0, key.length, lookUp, known)
+    : union(known, touchedByRange(op.value, lookUp));
 }
 
 /** A space that lies wholly inside a range loses its definition too, so only those in which the range starts or ends matter. */
-function touchedByRange(range: pb.DeleteRangeRequest, lookUp: IndexedLookup): readonly Uint8Array[] {
+function touchedByRange(range: pb.DeleteRangeRequest, lookUp: IndexedLookup): Names {
   return [range.key, range.rangeEnd].flatMap((key) => {
     const head = key.subarray(0, MAX_INDEXED_PREFIX.bytes);
     const ends = [...head.keys()].filter((at) => key[at] === DOT || key[at] === SLASH).slice(0, MAX_INDEXED_PREFIX.separators);
@@ -146,8 +154,11 @@ function deletesStaleEntry({ compare, success, failure }: pb.TxnRequest): boolea
 function isOwnKey(bytes: Uint8Array, at: number, end: number): boolean {
   const [folder, limit] = OWN;
   if (end - at < folder.length || !occursAt(folder, bytes, at)) return false;
-  const rest = bytes.subarray(at, end);
-  return compareBytes(rest, limit) < 0 || equalBytes(rest, STATE);
+  // `limit` is `folder` and one more byte.
+  const next = at + folder.length;
+  return (
+    next === end || (bytes[next] as number) < (limit[folder.length] as number) || (end - at === STATE.length && occursAt(STATE, bytes, at))
+  );
 }
 
 function spanOf(name: Uint8Array, [from, to]: Span): Span {

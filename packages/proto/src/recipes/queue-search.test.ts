@@ -41,6 +41,7 @@ test('every queue is found by any key that only a queue writes, and no other fol
     'app/schedule': { 'dead/x': '', 'reason/x': REASON },
     'zzz/é/': { paused: '', other: '' },
     limited: { window: '{"startMs":1,"used":1,"lease":"0"}' },
+    grouped: { 'result/01a2e74f544e000087f05007f7680e3b': 'leased' },
     finished: { [`result/${'0'.repeat(24)}-1`]: 'leased' },
   };
   const others = {

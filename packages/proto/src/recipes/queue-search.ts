@@ -17,6 +17,8 @@ const VALUE_PAGES = { firstKeys: 10, mostKeys: 200, keysOnly: false } as const;
 /** It is the smallest key, and as the end of a range it means that there is none. */
 const ZERO = Uint8Array.of(0);
 const SCHEDULE_HEADER = /^(\{"steps":)?\{"cron":.*,"nextMs":\d+\}\}?\n/;
+/** The generated ID of a job of a group. */
+const GROUPED_ID = /^[0-9a-f]{32}$/;
 const TELLING_FOLDERS = ['todo', 'dead', 'reason', 'schedule', 'result'] as const;
 /** It matches the slash after what may be a queue's name. */
 const AFTER_NAME = new RegExp(`/(?=(${TELLING_FOLDERS.join('|')})/|(paused|window)$)`, 'g');
@@ -88,7 +90,7 @@ function hasTellingName({ key, text, name, kind }: Clue): boolean {
   const id = text.slice(`${name}/${kind}/`.length);
   if (kind === 'todo') return new QueueKeys(name).readTodo(key) !== undefined;
   // A result's value is the handler's, and release 0.1.0 writes none.
-  if (kind === 'result') return firstKeyOf(new QueueKeys(name), id) !== undefined;
+  if (kind === 'result') return GROUPED_ID.test(id) || firstKeyOf(new QueueKeys(name), id) !== undefined;
   // Release 0.1.0 records no reason for a dead job, and runs only jobs with generated IDs.
   return kind === 'dead' && isGeneratedId(id);
 }
