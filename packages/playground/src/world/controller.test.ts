@@ -91,6 +91,8 @@ test('a fault that arrives while the run is being repeated waits for the playhea
   await page.execute({ kind: 'open', scene: { setting: { seed: 7, members: 3 }, faults: [] }, toMs: 2100 });
   await page.execute({ kind: 'inject', fault: kill }, { kind: 'inject-now', fault: { ...kill, machine: 1 } });
   assert.deepEqual([page.player.scene?.faults, page.player.simulatedMs], [[kill, { ...kill, machine: 1 }], 2000]);
+  await page.execute({ kind: 'run', toMs: 2001 });
+  for (const member of [0, 1]) assert.equal(page.recording.viewAt(member, 2001)?.state, 'down');
 });
 
 const killAt = (atMs: number, machine: number): Fault => ({ kind: 'kill', atMs, machine, downMs: 400 });

@@ -171,15 +171,17 @@ export class SimulationController {
     this.#scene = { ...earlier, faults: [...earlier.faults, fault] };
     // The running simulation would still inject the later faults, which the new scene no longer has.
     const isNow = this.#simulation.nowMs === fault.atMs && this.#pending === undefined && earlier.faults.length === before.faults.length;
+    // The page has not seen what a fault that is still pending does, so it must get that moment again.
+    const keptMs = this.#pending === undefined ? fault.atMs : Math.min(fault.atMs, this.#knownMs, this.#pending.atMs - 1);
     if (isNow) {
       this.#simulation.inject(fault);
       this.#toMs = fault.atMs;
     } else {
       this.#pending = fault;
-      this.#knownMs = Math.min(fault.atMs, this.#postedUpToMs);
+      this.#knownMs = Math.min(keptMs, this.#postedUpToMs);
       this.#restart(earlier, fault.atMs);
     }
-    this.#options.post({ kind: 'rewind', atMs: fault.atMs, scene: this.#scene });
+    this.#options.post({ kind: 'rewind', atMs: keptMs, scene: this.#scene });
   }
 
   #restart(scene: Scene, toMs: number): void {
