@@ -91,6 +91,8 @@ class Run {
   }
 
   async replay(client: Client): Promise<void> {
+    // The marker is no booking, so the space must no longer be indexed.
+    await client.delete('bookings.index/state');
     await client.put(END_KEY, '');
     const bookings = new Map<string, Booking>();
     const unchecked = this.#checks.toSorted((a, b) => b.revision - a.revision);
