@@ -53,8 +53,9 @@ export function statusAt(moment: Omit<Moment, 'windowMs'>): Status {
   const status = (headline: readonly Span[], ...sentences: string[]): Status => ({ headline, detail: [...sentences, ...notes].join(' ') });
 
   if (leader === undefined) {
-    // Only at first is it certain that the members which are starting will come up. A wiped one needs a majority to rejoin.
-    const isBooting = faults.length === 0 && !moment.recording.leaders.some(({ atMs }) => atMs <= moment.atMs);
+    // A member that is starting may have been wiped, and then needs a majority to rejoin. That cannot be at first, or if it is alone.
+    const hasHadLeader = moment.recording.leaders.some(({ atMs }) => atMs <= moment.atMs);
+    const isBooting = faults.length === 0 && (!hasHadLeader || members.length === 1);
     if (isBooting || running.some(hasMajority)) return status([{ text: 'No leader yet.' }], 'Writes wait for an election.');
     return status([danger('No leader. Writes are blocked.')], 'No member reaches a majority of the voters.');
   }
