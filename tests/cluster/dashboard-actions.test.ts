@@ -105,6 +105,9 @@ test('members are changed only after a question, and a save without a quorum say
   assert.doesNotMatch(await page.waitForText(/already has that peer URL|Too few members/), /etcdserver/);
   for (const width of [1280, 390]) {
     await page.emulate({ width, height: 760 });
+    // The page learns its new size a moment later, and places the question by it.
+    await page.waitFor(`innerWidth === ${width} && innerHeight === 760`);
+    await settle(page);
     await assertAsksAwayFrom(page, await pressTwice(page, 'Remove', row(follower)));
     await saveScreenshot(page, `members-question-${width}`);
     await page.pressEnter();
