@@ -4,7 +4,7 @@
 // `npm test` needs nothing but Node. test-budgets.json has the time that each expensive file is expected to take.
 
 /** Packages whose tests are fast enough for `--quick`. The other tiers use them to check the system's Node. */
-export const quickPackages = ['base', 'env', 'raft', 'proto', 'http2', 'mvcc', 'client'];
+export const quickPackages = ['base', 'env', 'raft', 'proto', 'queue-store', 'http2', 'mvcc', 'client'];
 
 /** `npm test` runs every test file in packages/ except these. */
 export const slowUnitTests = [

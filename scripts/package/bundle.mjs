@@ -31,7 +31,6 @@ const chunks = {
   client: [
     ...['http2', 'grpc/client', 'proto', 'client', ...within('distrokv', ['open', 'version'])],
     ...except(within('proto/generated', ['descriptors', ...memberProtocols])),
-    ...except(within('proto/recipes', ['queue-control', 'queue-jobs', 'queue-keys', 'queue-listing', 'queue-records', 'queue-search'])),
   ],
   commands: [
     ...within('distrokv/cli', ['program', 'process-host', 'runtime/gc-flags', 'runtime/gc-scheduler', 'kv/kv', 'kv/lease-id']),

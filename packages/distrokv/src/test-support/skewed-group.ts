@@ -1,7 +1,7 @@
 // A group of the queue `q` whose senders' clocks disagree, so that its keys are not in the order of its jobs.
 import type { Client } from '@distrokv/client';
 import { connect, text } from '@distrokv/kv';
-import { GROUP_LANE, QueueKeys } from '@distrokv/proto';
+import { GROUP_LANE, QueueKeys } from '@distrokv/queue-store';
 import { waitUntil } from './wait-until.ts';
 
 /** The ID is one character, and the keys sort like the IDs. */

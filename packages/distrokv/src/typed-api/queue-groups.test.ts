@@ -6,7 +6,7 @@ import { deferred, fromUtf8, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/client';
 import { GrpcError } from '@distrokv/grpc';
 import { KvError, PermanentError, PostponeError, type Queue, type SendOptions, text } from '@distrokv/kv';
-import { QueueKeys, type QueueReader, requeueDeadJobs } from '@distrokv/proto';
+import { QueueKeys, type QueueReader, requeueDeadJobs } from '@distrokv/queue-store';
 import { type Fixture, type Interceptor, setUp } from '../test-support/store-fixture.ts';
 
 interface GroupFixture extends Fixture {

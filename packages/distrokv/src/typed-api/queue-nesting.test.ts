@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Queue, text } from '@distrokv/kv';
-import { QUEUE_FOLDERS, QueueKeys, type QueueReader, requeueDeadJobs } from '@distrokv/proto';
+import { QUEUE_FOLDERS, QueueKeys, type QueueReader, requeueDeadJobs } from '@distrokv/queue-store';
 import { type Fixture, setUp } from '../test-support/store-fixture.ts';
 
 async function sendDead({ until }: Fixture, queue: Queue<string>, ids: readonly string[]): Promise<void> {

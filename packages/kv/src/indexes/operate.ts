@@ -1,6 +1,6 @@
 // What the `distrokv` command does to indexed spaces. It has none of the application's functions, and works on the stored definition.
-import { concatBytes, quote, utf8 } from '@distrokv/base';
-import { definitionKeyOf, type etcdserverpb as pb, isGuardable, nameInDefinitionKey, parseJson, recordsPrefixOf } from '@distrokv/proto';
+import { concatBytes, quote, utf8, parseJson } from '@distrokv/base';
+import { definitionKeyOf, type etcdserverpb as pb, isGuardable, nameInDefinitionKey, recordsPrefixOf } from '@distrokv/proto';
 import { bytes } from '../codecs/bytes.ts';
 import { KvError } from '../errors.ts';
 import { type Range, isWithin, narrow, prefixRange, singleKeyRange } from '../key-range.ts';

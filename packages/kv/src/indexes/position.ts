@@ -1,6 +1,5 @@
 // The stored position of a backfill (../../FORMAT.md), from which any migrator can resume.
-import { hex, utf8 } from '@distrokv/base';
-import { parseJson } from '@distrokv/proto';
+import { hex, utf8, parseJson } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { type Range, narrow, successor } from '../key-range.ts';
 import { type Condition, type Put, unchanged } from '../spaces/commit.ts';

@@ -1,6 +1,5 @@
 // The stored definition of an indexed space (../../FORMAT.md), and how it moves from one version to the next.
-import { quote, utf8 } from '@distrokv/base';
-import { parseJson } from '@distrokv/proto';
+import { quote, utf8, parseJson } from '@distrokv/base';
 import { KvError } from '../errors.ts';
 
 export interface StoredIndex {

@@ -1,6 +1,6 @@
 // The part of a worker that applies `keepDead`. It deletes each job in one transaction, as `cancel` does, because a TTL could
 // not cover a trail. Each pass reads the reasons of all dead jobs, so passes are a tenth of the period apart.
-import { type QueueKeys, REASON_PAGES, rangePages, readFailure, removalOf } from '@distrokv/proto';
+import { type QueueKeys, REASON_PAGES, rangePages, readFailure, removalOf } from '@distrokv/queue-store';
 import { retryTransient } from '../coordination/retry.ts';
 import type { Session } from '../session.ts';
 import { DELETION_BATCH_JOBS } from './dead-letters.ts';

@@ -1,7 +1,7 @@
 // The space `NAME/dead/` of a queue. Deleting its jobs also deletes the reasons of their failures, in order with other calls on them.
 // With steps, it is `NAME/dead-steps/`. Each such job has keys in ranges that also hold unfinished jobs, so it is deleted on its own.
 import { quote } from '@distrokv/base';
-import { QueueKeys, nestedIds, rangePages, readFailure, readerAtOneRevision, removalOf } from '@distrokv/proto';
+import { QueueKeys, nestedIds, rangePages, readFailure, readerAtOneRevision, removalOf } from '@distrokv/queue-store';
 import type { Call, Guard } from '../call.ts';
 import { bytes } from '../codecs/bytes.ts';
 import type { Codec } from '../codecs/codec.ts';

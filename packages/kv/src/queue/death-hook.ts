@@ -1,5 +1,6 @@
 // Makes a job dead in a transaction that also has the writes of the worker's `onDead`.
-import { type etcdserverpb, priorityOf } from '@distrokv/proto';
+import { type etcdserverpb } from '@distrokv/proto';
+import { priorityOf } from '@distrokv/queue-store';
 import { CancelScope } from '../cancel-scope.ts';
 import { KvError } from '../errors.ts';
 import type { Transaction } from '../space.ts';

@@ -4,7 +4,8 @@
 // the claim gone, just as after a cancellation, and another worker may already have finished the job. etcd remembers no
 // outcomes, so the answer comes from the history: a stored failure is in the revision that ended the claim.
 import { messageOf } from '@distrokv/base';
-import { type etcdserverpb, readFailure } from '@distrokv/proto';
+import { type etcdserverpb } from '@distrokv/proto';
+import { readFailure } from '@distrokv/queue-store';
 import { decodeBorrowed } from '../codecs/codec.ts';
 import { retryTransient } from '../coordination/retry.ts';
 import { KvError } from '../errors.ts';

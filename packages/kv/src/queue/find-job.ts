@@ -1,4 +1,5 @@
 // Finds everything that the store holds about one job, given its ID.
+import { type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import {
   type JobKey,
   type JobPairs,
@@ -6,11 +7,9 @@ import {
   type QueueSource,
   type Trail,
   type TrailOwner,
-  type mvccpb,
-  etcdserverpb as pb,
   readJob,
   readTrail,
-} from '@distrokv/proto';
+} from '@distrokv/queue-store';
 import type { Call } from '../call.ts';
 import { firstKeyValue } from '../coordination/txn-builders.ts';
 import { KvError, orRolledBack } from '../errors.ts';

@@ -3,7 +3,8 @@
 // claims, so a crash frees both together. Unlike a semaphore, this needs no lease per job and has no waiters to clean up.
 import { EMPTY } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
-import type { QueueKeys, mvccpb } from '@distrokv/proto';
+import type { mvccpb } from '@distrokv/proto';
+import type { QueueKeys } from '@distrokv/queue-store';
 import { firstKeyValue, get, isAbsent, isCreatedAt, put, remove } from '../coordination/txn-builders.ts';
 import type { Session } from '../session.ts';
 import { retryOnLease } from './requests.ts';

@@ -4,7 +4,8 @@
 // lease of the job's worker, and no worker takes a job of that group until this one has deleted the key or lost its lease.
 import { fromUtf8, utf8 } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
-import type { QueueKeys, mvccpb } from '@distrokv/proto';
+import type { mvccpb } from '@distrokv/proto';
+import type { QueueKeys } from '@distrokv/queue-store';
 import { hasValue, remove } from '../coordination/txn-builders.ts';
 import type { Session } from '../session.ts';
 import { retryOnLease } from './requests.ts';

@@ -1,5 +1,5 @@
 // Turns what the store holds about a job into the public `JobStatus`.
-import { type Failure, type JobReport, type Trail, type TrailReport, reportTrail } from '@distrokv/proto';
+import { type Failure, type JobReport, type Trail, type TrailReport, reportTrail } from '@distrokv/queue-store';
 import { decodeBorrowed } from '../codecs/codec.ts';
 import { dateAt } from '../date.ts';
 import { codecOfMessage } from './messages.ts';

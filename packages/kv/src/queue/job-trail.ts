@@ -1,17 +1,9 @@
 // The trail of a claimed job: the steps and the messages that its claim has read, and the writes that add a step.
 //
 // Each write requires the claim. Only one run adds steps at a time, so a repeated write stores the same again.
-import { EMPTY } from '@distrokv/base';
-import {
-  type StepRecord,
-  type StoredStep,
-  type Trail,
-  encodeRecord,
-  type etcdserverpb,
-  parseJson,
-  readTrail,
-  trailBytes,
-} from '@distrokv/proto';
+import { EMPTY, parseJson } from '@distrokv/base';
+import { type etcdserverpb } from '@distrokv/proto';
+import { type StepRecord, type StoredStep, type Trail, encodeRecord, readTrail, trailBytes } from '@distrokv/queue-store';
 import type { Claim } from '../call.ts';
 import { registerClaim } from '../claims.ts';
 import { retryTransient } from '../coordination/retry.ts';

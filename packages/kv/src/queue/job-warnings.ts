@@ -1,5 +1,5 @@
 // The form of a worker's warnings about one job.
-import type { QueueKeys } from '@distrokv/proto';
+import type { QueueKeys } from '@distrokv/queue-store';
 import type { Session } from '../session.ts';
 import { type KvWarning, type KvWarningCode, warn } from '../warnings.ts';
 import type { ClaimedJob } from './job-claims.ts';

@@ -1,7 +1,7 @@
 // The one watch that all of a store's calls of `Queue.wait` on a queue share. A job that ends or moves deletes its `todo/`
 // key, so the watch asks only for those deletions, and receives no values.
 import { type Deferred, deferred } from '@distrokv/base';
-import type { QueueKeys } from '@distrokv/proto';
+import type { QueueKeys } from '@distrokv/queue-store';
 import { CancelScope } from '../cancel-scope.ts';
 import { retryTransient } from '../coordination/retry.ts';
 import { waitForChange } from '../coordination/txn-builders.ts';

@@ -3,7 +3,7 @@
 // A message is a key in the job's trail. The job suspends itself only while that key is absent, and times out only then too. A
 // sender in turn requires the job and its `receive` to be unchanged, so no message falls between the two.
 import { equalBytes } from '@distrokv/base';
-import { hasteningOf, trailBytes } from '@distrokv/proto';
+import { hasteningOf, trailBytes } from '@distrokv/queue-store';
 import type { Call } from '../call.ts';
 import { type Codec, encodeWith } from '../codecs/codec.ts';
 import { put } from '../coordination/txn-builders.ts';

@@ -1,7 +1,8 @@
 // Requests that the worker and the other parts of a queue share.
 import { EMPTY } from '@distrokv/base';
 import type { Client, Lease, etcdserverpb } from '@distrokv/client';
-import { type KeyRange, type QueueSwap, etcdserverpb as pb } from '@distrokv/proto';
+import { etcdserverpb as pb } from '@distrokv/proto';
+import { type KeyRange, type QueueSwap } from '@distrokv/queue-store';
 import { retryTransient } from '../coordination/retry.ts';
 import { put, removeRange } from '../coordination/txn-builders.ts';
 import { KvError, isLeaseGone } from '../errors.ts';

@@ -1,6 +1,6 @@
 // The `Job` object that a handler receives, for the duration of one attempt.
 import { type Deferred, deferred } from '@distrokv/base';
-import type { QueueKeys } from '@distrokv/proto';
+import type { QueueKeys } from '@distrokv/queue-store';
 import { CancelScope } from '../cancel-scope.ts';
 import { registerClaim } from '../claims.ts';
 import { json } from '../codecs/json.ts';

@@ -2,7 +2,8 @@
 // and advances the schedule by compare-and-swap, so each time results in exactly one job however many workers race.
 import { messageOf } from '@distrokv/base';
 import type { etcdserverpb } from '@distrokv/client';
-import { type QueueKeys, type mvccpb, priorityLane } from '@distrokv/proto';
+import { type mvccpb } from '@distrokv/proto';
+import { type QueueKeys, priorityLane } from '@distrokv/queue-store';
 import { retryTransient } from '../coordination/retry.ts';
 import { put, remove } from '../coordination/txn-builders.ts';
 import { dateAt } from '../date.ts';

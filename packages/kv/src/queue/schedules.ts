@@ -2,7 +2,7 @@
 // jobs in `scheduler.ts`.
 import { concatBytes, equalBytes, messageOf, utf8 } from '@distrokv/base';
 import { Cron } from 'croner';
-import { type QueueKeys, encodeRecord, parseRecord } from '@distrokv/proto';
+import { type QueueKeys, encodeRecord, parseRecord } from '@distrokv/queue-store';
 import type { Call } from '../call.ts';
 import { put } from '../coordination/txn-builders.ts';
 import { dateAt } from '../date.ts';

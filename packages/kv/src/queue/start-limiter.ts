@@ -8,7 +8,7 @@
 // etcd its windows end with a lease, seconds late. Here they run on the workers' clocks, as due times do.
 import { equalBytes } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
-import { type QueueKeys, encodeRecord, parseRecord } from '@distrokv/proto';
+import { type QueueKeys, encodeRecord, parseRecord } from '@distrokv/queue-store';
 import { firstKeyValue, get, put } from '../coordination/txn-builders.ts';
 import { toPositiveMs } from '../duration.ts';
 import { checkOptions } from '../options.ts';

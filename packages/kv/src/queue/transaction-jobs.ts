@@ -3,7 +3,7 @@
 // A request may not both put and delete a key. So the calls on one job are merged where that has an obvious meaning, and are
 // refused otherwise.
 import { defined, equalBytes, fromUtf8 } from '@distrokv/base';
-import { removalOf } from '@distrokv/proto';
+import { removalOf } from '@distrokv/queue-store';
 import type { Call } from '../call.ts';
 import { remove } from '../coordination/txn-builders.ts';
 import { mapKeyOf } from '../key-range.ts';

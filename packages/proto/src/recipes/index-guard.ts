@@ -6,10 +6,9 @@
 // No list of the indexed spaces exists. The names that a key could belong to are its own prefixes, and the caller looks them up.
 //
 // Members apply this rule to logged commands, so changing which writes it refuses needs a feature level.
-import { compareBytes, concatBytes, equalBytes, utf8 } from '@distrokv/base';
+import { compareBytes, concatBytes, equalBytes, parseJson, utf8 } from '@distrokv/base';
 import type * as keyspb from '../generated/keys.ts';
 import type * as pb from '../generated/rpc.ts';
-import { parseJson } from './queue-records.ts';
 
 /** These bound the lookups for one key. The prefix of an indexed space must be within both. */
 export const MAX_INDEXED_PREFIX = { bytes: 1024, separators: 32 } as const;

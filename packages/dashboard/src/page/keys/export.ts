@@ -1,7 +1,7 @@
 // Exports the keys, values and expiries of a folder as CSV or JSON, with the fields of `distrokv export`. A key or value
 // that is not valid UTF-8 is written as base64 in a separate field. As there, the jobs of groups come last, in the order in
 // which they must be created.
-import { groupOfKey } from '@distrokv/proto';
+import { groupOfKey } from '@distrokv/queue-store';
 import type { ExpiringPair } from './store-client.ts';
 import { decodeUtf8, toBytes } from './bytes.ts';
 

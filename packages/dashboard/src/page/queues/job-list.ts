@@ -1,6 +1,6 @@
 // Lists the jobs of one state in pages, and the groups that wait for a delayed job.
 import { formatNumber } from '@distrokv/pictures';
-import type { JobReport, ListedJob, QueueState } from '@distrokv/proto';
+import type { JobReport, ListedJob, QueueState } from '@distrokv/queue-store';
 import { h, type JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { type Work, button } from '../action.ts';

@@ -1,7 +1,7 @@
 // One job on the Queues page: its facts, its value, steps and stack trace when it is opened, and the buttons that act on it.
 import { utf8 } from '@distrokv/base';
 import { formatDuration, measureText } from '@distrokv/pictures';
-import type { JobReport, TrailReport } from '@distrokv/proto';
+import type { JobReport, TrailReport } from '@distrokv/queue-store';
 import { h, type JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Work } from '../action.ts';

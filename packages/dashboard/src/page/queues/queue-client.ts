@@ -1,4 +1,4 @@
-// Runs the SDK's queue protocol (`proto/src/recipes/queue-*.ts`) over the JSON gateway.
+// Runs the SDK's queue protocol (`queue-store/src/queue-*.ts`) over the JSON gateway.
 import {
   type JobCounts,
   type JobPairs,
@@ -27,7 +27,7 @@ import {
   reportTrail,
   requeueDeadJob,
   requeueDeadJobs,
-} from '@distrokv/proto';
+} from '@distrokv/queue-store';
 import type { Connection } from '../connection.ts';
 import { toBytes } from '../keys/bytes.ts';
 import type { KeyValue } from '../keys/store-client.ts';

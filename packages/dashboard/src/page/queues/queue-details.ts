@@ -1,6 +1,6 @@
 // One queue on the Queues page: its depth, its throughput, and its jobs in each state.
 import { type HealthSummary, formatNumber } from '@distrokv/pictures';
-import type { JobCounts } from '@distrokv/proto';
+import type { JobCounts } from '@distrokv/queue-store';
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { type Run, useActions } from '../action.ts';

@@ -1,6 +1,6 @@
 // Derives a queue's throughput from the changes of its keys.
 import { utf8 } from '@distrokv/base';
-import { QueueKeys } from '@distrokv/proto';
+import { QueueKeys } from '@distrokv/queue-store';
 import { toBytes } from '../keys/bytes.ts';
 import type { WatchEvent } from '../live/change-feed.ts';
 

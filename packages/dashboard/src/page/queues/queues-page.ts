@@ -1,7 +1,7 @@
 // The Queues page: a table of the store's job queues, and the details of the one that the URL names.
 import { fromUtf8 } from '@distrokv/base';
 import { type HealthSummary, formatNumber } from '@distrokv/pictures';
-import { findQueues } from '@distrokv/proto';
+import { findQueues } from '@distrokv/queue-store';
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { canWriteAll, readablePrefixes } from '../access.ts';

@@ -3,7 +3,8 @@
 import { EMPTY, equalBytes, hex } from '@distrokv/base';
 import { etcdserverpb as pb, keyRange, type mvccpb } from '@distrokv/client';
 import { type Pair, type Space, bytes as rawBytes, storeOn } from '@distrokv/kv';
-import { groupOfKey, nameInDefinitionKey } from '@distrokv/proto';
+import { nameInDefinitionKey } from '@distrokv/proto';
+import { groupOfKey } from '@distrokv/queue-store';
 import { forEachStorePage, readStoreRange } from '@distrokv/server';
 import { textToBytes } from '../byte-text.ts';
 import type { Globals } from '../client/globals.ts';

@@ -7,7 +7,7 @@
 import { compareBytes, concatBytes, equalBytes } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, type mvccpb } from '@distrokv/client';
 import { createNodeEnv } from '@distrokv/env';
-import { groupOfKey } from '@distrokv/proto';
+import { groupOfKey } from '@distrokv/queue-store';
 import { ExternalSorter } from '@distrokv/server';
 import { randomUUID } from 'node:crypto';
 import { tmpdir } from 'node:os';

@@ -2,7 +2,7 @@
 // revision is split across transactions only if it does not fit in one.
 import { hex } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/client';
-import { BatchedGroups } from '@distrokv/proto';
+import { BatchedGroups } from '@distrokv/queue-store';
 
 export interface Change {
   readonly key: Uint8Array;

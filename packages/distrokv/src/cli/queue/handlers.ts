@@ -2,17 +2,16 @@
 import { compareBytes, utf8 } from '@distrokv/base';
 import { type Client, ClientError, createClient } from '@distrokv/client';
 import { CursorError, type JobState, KvError, type Queue, type Store, bytes, connect } from '@distrokv/kv';
+import { firstKeyValue, etcdserverpb as pb } from '@distrokv/proto';
 import {
   QueueKeys,
   type QueueReader,
   type QueueSearchSource,
   findJobIds,
   findQueues,
-  firstKeyValue,
   isQueue,
-  etcdserverpb as pb,
   requeueDeadJobs,
-} from '@distrokv/proto';
+} from '@distrokv/queue-store';
 import { defaultFormat } from '../admin/endpoints.ts';
 import { type Globals, readConnection } from '../client/globals.ts';
 import { CommandError, usage } from '../errors.ts';

@@ -3,7 +3,8 @@
 import { hex } from '@distrokv/base';
 import { classifyFailure } from '@distrokv/client';
 import { KvError, type Pair, type Space, bytes, connect } from '@distrokv/kv';
-import { BatchedGroups, groupOfKey, nameInDefinitionKey } from '@distrokv/proto';
+import { nameInDefinitionKey } from '@distrokv/proto';
+import { BatchedGroups, groupOfKey } from '@distrokv/queue-store';
 import { retryRequest } from '../client/retry.ts';
 import type { IndexGate } from '../indexes/index-gate.ts';
 import { LineError, type Row } from './row.ts';

@@ -1,10 +1,10 @@
 // Reads what the store holds about one job of a queue, derives the job's state from that, and cancels the job or makes it due.
-import { utf8 } from '@distrokv/base';
+import { parseJson, utf8 } from '@distrokv/base';
 import { type JobCounts, type QueueChange, type QueueSwap, type QueueWriter, stepPosition } from './queue-control.ts';
 import { DEFAULT_LANE, type JobKey, type QueueKeys, REQUEUED_TURN, isStepLane, priorityLane, priorityOf } from './queue-keys.ts';
 import { isOfNestedQueue } from './queue-nesting.ts';
 import { type QueuePair, type QueueReader, rangePages } from './queue-reading.ts';
-import { type Failure, encodeRecord, parseJson, readFailure, readTries } from './queue-records.ts';
+import { type Failure, encodeRecord, readFailure, readTries } from './queue-records.ts';
 import { type StepRecord, readTrail } from './queue-trail.ts';
 
 /** A counter, random digits, the due time in base 36 and, unless it is 0, the priority. */

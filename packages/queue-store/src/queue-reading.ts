@@ -1,17 +1,18 @@
 // How the queue's recipes read ranges of keys, through the SDK's client or the dashboard's.
 import { EMPTY, successor } from '@distrokv/base';
-import type { KeyValue } from '../generated/kv.ts';
-import type { RangeRequest } from '../generated/rpc.ts';
+import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import type { KeyRange, QueueKeys } from './queue-keys.ts';
 
 const PAGE_KEYS = 2000;
 const DESCENDING = { by: 'key', descending: true } as const;
 
-export type QueuePair = Pick<KeyValue, 'key' | 'value' | 'createRevision' | 'modRevision' | 'version' | 'lease'>;
+export type QueuePair = Pick<mvccpb.KeyValue, 'key' | 'value' | 'createRevision' | 'modRevision' | 'version' | 'lease'>;
 
 export type QueueReader = (
   range: KeyRange,
-  options?: Partial<Pick<RangeRequest, 'revision' | 'limit' | 'keysOnly' | 'countOnly'>> & { readonly sort?: typeof DESCENDING },
+  options?: Partial<Pick<etcdserverpb.RangeRequest, 'revision' | 'limit' | 'keysOnly' | 'countOnly'>> & {
+    readonly sort?: typeof DESCENDING;
+  },
 ) => Promise<{
   readonly header: { readonly revision: number } | undefined;
   readonly kvs: readonly QueuePair[];

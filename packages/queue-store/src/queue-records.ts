@@ -1,7 +1,7 @@
 // The JSON values that a queue stores beside a job: its attempt count and the reason of its last failure. They are
 // ordinary keys that anyone can edit, so a value that cannot be parsed is treated as missing.
-import { fromUtf8, messageOf, utf8, withNestedErrors } from '@distrokv/base';
-import type { KeyValue } from '../generated/kv.ts';
+import { messageOf, parseJson, utf8, withNestedErrors } from '@distrokv/base';
+import type { mvccpb } from '@distrokv/proto';
 
 const MAX_MESSAGE_CHARS = 1000;
 const MAX_STACK_CHARS = 4000;
@@ -38,15 +38,6 @@ export function encodeRecord(record: object): Uint8Array {
   return utf8(JSON.stringify(record));
 }
 
-/** Returns undefined if the bytes are not JSON. */
-export function parseJson(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(fromUtf8(bytes));
-  } catch {
-    return undefined;
-  }
-}
-
 /** Parses a JSON object that has every property of `shape`, with the same type. */
 export function parseRecord<A extends object>(bytes: Uint8Array, shape: A): A | undefined {
   const record = parseJson(bytes) as A | null | undefined;
@@ -55,7 +46,7 @@ export function parseRecord<A extends object>(bytes: Uint8Array, shape: A): A | 
 }
 
 /** Release 0.1.0 writes an empty value, and counts every claim as an attempt with the key's version. */
-export function readTries({ value, version }: Pick<KeyValue, 'value' | 'version'>): Tries {
+export function readTries({ value, version }: Pick<mvccpb.KeyValue, 'value' | 'version'>): Tries {
   const released: Tries = { attempt: version, crashes: 0, alone: true };
   return parseRecord(value, released) ?? released;
 }
@@ -65,7 +56,7 @@ export function triesOfNextStep(tries: Tries, storedSteps: number): Tries {
   return storedSteps > (tries.steps ?? 0) && tries.isDying !== true ? { ...tries, attempt: 1, crashes: 0 } : tries;
 }
 
-export function readFailure(pair: Pick<KeyValue, 'value'> | undefined): Failure | undefined {
+export function readFailure(pair: Pick<mvccpb.KeyValue, 'value'> | undefined): Failure | undefined {
   const failure = pair && parseRecord<Failure>(pair.value, { message: '', stack: '', timeMs: 0, attempts: 0, lane: '' });
   if (failure?.group !== undefined && (typeof (failure.group as unknown) !== 'string' || failure.group === '')) return undefined;
   return failure && /^(p-?\d{1,3}\/)?$/.test(failure.lane) ? failure : undefined;
