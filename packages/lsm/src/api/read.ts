@@ -286,6 +286,12 @@ export interface VersionsOptions {
    */
   readonly to?: number;
   /**
+   * Reads no separated value, so `value` tells only a put from a delete.
+   *
+   * @internal
+   */
+  readonly keysOnly?: boolean;
+  /**
    * Selects non-blocking mode. See {@link RangeOptions.patient}.
    *
    * @defaultValue `false`

@@ -111,8 +111,8 @@ export class EngineKeyspace extends KeyspaceState implements Keyspace {
     return reader.iterator(keyRange(this.id, this.#checkedAt(range.at), range), reader.checkSnapshot(range.snapshot));
   }
 
-  allVersions({ from = this.retention, to, patient = false }: VersionsOptions = {}): VersionIterator {
-    return this.#checkedReader().allVersions(keyRange(this.id, this.#checkedAt(to), { patient }), this.#checkedAt(from));
+  allVersions({ from = this.retention, to, keysOnly = false, patient = false }: VersionsOptions = {}): VersionIterator {
+    return this.#checkedReader().allVersions(keyRange(this.id, this.#checkedAt(to), { keysOnly, patient }), this.#checkedAt(from));
   }
 
   count(range?: RangeOptions & { readonly patient?: false }): number;

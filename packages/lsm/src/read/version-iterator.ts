@@ -112,7 +112,7 @@ export class AllVersionsIterator implements VersionIterator {
     this.#loaded = undefined;
     const found = this.#state === 'needs-value' || this.#findEntry();
     const { top } = this.#sources.entries;
-    if (found === true && top?.separated === true) {
+    if (found === true && top?.separated === true && !this.#range.keysOnly) {
       this.#state = 'needs-value';
       this.#loaded = this.#sources.loadValue(this.#handle.decode(top.valueBytes, top.valueStart, top.valueEnd));
       this.#state = 'needs-step';

@@ -4,6 +4,7 @@ import { varints } from '@distrokv/base';
 import { LsmError } from '@distrokv/lsm';
 import { latin1 } from '../key-range.ts';
 import { type Change, History, changesIn, recordKey } from './history.ts';
+import { findIntactChanges } from './intact-changes.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
 import { type Check, scan } from './scan.ts';
 import { STATE_KEY, decodeState } from './state.ts';
@@ -11,12 +12,15 @@ import { STATE_KEY, decodeState } from './state.ts';
 /** Yields the corrections after which the history has only changes that reads can see, at consecutive positions. */
 export function* checkHistory(spaces: StoreKeyspaces): Check {
   const [isLost, oldest] = [lossDetector(spaces), compactRevisionOf(spaces)];
+  // Only the few changes that this leaves in doubt are looked up.
+  const isIntact = yield* findIntactChanges(spaces, oldest);
+  let n = 0;
   /** The revision of the last change that was kept, and the position of the next one in that revision. */
   let next: { at: number; position: number } | undefined;
   for (const { key, value } of scan(spaces.changes)) {
     yield;
     const changes = [...changesIn(key, value)];
-    const kept = changes.filter((change) => !isLost(change));
+    const kept = changes.filter((change) => isIntact(n++) || !isLost(change));
     const storedPosition = Buffer.from(key).readUInt32BE(8);
     next ??= { at: changes[0]?.revision ?? 0, position: storedPosition };
     const first = kept[0]?.revision ?? 0;
