@@ -370,7 +370,7 @@ export interface Page<T> {
   readonly items: T[];
   /** The revision at which they were read. A watch from the next revision sees exactly the later changes. */
   readonly revision: number;
-  /** The position after the last result, which is safe in a URL and never expires. Undefined if nothing follows. */
+  /** The position after the last result, which is safe in a URL and never expires. Undefined on the last page, which can be empty. */
   readonly cursor: string | undefined;
   /**
    * The cursor of the results before the first, which are also in the order of the listing. The first page has none. If they have
