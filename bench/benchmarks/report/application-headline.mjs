@@ -18,7 +18,6 @@ const COMPARISONS = [
       ['get1', 'reads per second, 1 caller', boldHighest],
       ['set64', 'writes per second, 64 callers', boldHighest],
       ['set1', 'writes per second, 1 caller', boldHighest],
-      ['list', 'lists of 100 records per second', boldHighest],
       ['startMs', 'process start to first read (ms)', boldLowest],
     ],
   },
@@ -31,14 +30,6 @@ const COMPARISONS = [
     measurements: [['backfillS', 'building two indexes (s)', boldLowest]],
   },
   {
-    title: 'Embedded, both syncing later',
-    section: 'the-typescript-api',
-    benchmark: 'app',
-    row: 'periodic',
-    sides: ['periodic', 'normal'],
-    measurements: [['set1', 'writes per second, 1 caller', boldHighest]],
-  },
-  {
     title: 'One server, beside Redis',
     section: 'the-typescript-api',
     benchmark: 'app',
@@ -48,14 +39,6 @@ const COMPARISONS = [
       ['get1', 'reads per second, 1 caller', boldHighest],
       ['set64', 'writes per second, 64 callers', boldHighest],
     ],
-  },
-  {
-    title: 'One server, both batching',
-    section: 'the-typescript-api',
-    benchmark: 'app',
-    row: 'batching',
-    sides: ['batched', 'pipelined'],
-    measurements: [['getEvents', 'reads per second, 64 callers', boldHighest]],
   },
   {
     title: 'A queue, beside BullMQ',
@@ -78,7 +61,7 @@ export function applicationHeadline() {
     }));
   });
   if (rows.length === 0) return [];
-  const caption = `In a Node application, every write is synced to disk on both sides, unless the row says otherwise. These figures are from ${describeBuilds(rows.map(({ run }) => run))}.`;
+  const caption = `In a Node application, every write is synced to disk on both sides. These figures are from ${describeBuilds(rows.map(({ run }) => run))}.`;
   const lines = rows.map(({ cells }) => cells);
   return [wrap(caption), formatTable(['Comparison and measurement', 'DistroKV', 'The other'], lines)];
 }
