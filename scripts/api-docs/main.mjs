@@ -28,6 +28,17 @@ function linkToMainModule(project) {
   }
 }
 
+/** Ends the comment of each named symbol with its link, under "See". */
+async function linkToGuides(project, guides) {
+  const { Comment, CommentTag } = await import('typedoc');
+  for (const [name, text] of Object.entries(guides)) {
+    const reflection = project.getChildByName(name.split('.'));
+    if (reflection === undefined) throw new Failure(`scripts/site/guide-links.mjs names ${name}, which the package does not export`);
+    const documented = reflection.signatures?.[0] ?? reflection;
+    (documented.comment ??= new Comment()).blockTags.push(new CommentTag('@see', [{ kind: 'text', text }]));
+  }
+}
+
 export async function generateApiDocs({ root }) {
   await writeApiDocs(root, `${root}/docs/api`, {});
   log('wrote the API reference: open docs/api/index.html');
@@ -39,9 +50,10 @@ export async function generateApiDocs({ root }) {
  * @param {string} root
  * @param {string} folder
  * @param {Record<string, string>} navigationLinks The links in the header of every page, by their text.
+ * @param {Record<string, string>} [guides] A link in Markdown for a symbol, by a name such as `distrokv.Space.list`.
  * @returns {Promise<Api>}
  */
-export async function writeApiDocs(root, folder, navigationLinks) {
+export async function writeApiDocs(root, folder, navigationLinks, guides = {}) {
   await ensureInstalled(fileURLToPath(new URL('.', import.meta.url)), 'everything');
   const { Application, KindRouter, ReflectionKind } = await import('typedoc');
   // The input is the declarations of the published package, with each entry point named as users import it.
@@ -71,6 +83,7 @@ export async function writeApiDocs(root, folder, navigationLinks) {
   const project = await typedoc.convert();
   if (project === undefined) throw new Failure('TypeDoc failed (see above)');
   linkToMainModule(project);
+  await linkToGuides(project, guides);
   typedoc.validate(project);
   await typedoc.generateDocs(project, folder);
 

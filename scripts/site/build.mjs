@@ -9,6 +9,7 @@ import { writeSources } from '../playground/sources.mjs';
 import { Failure, log } from '../processes.mjs';
 import { apiLinks } from './api-links.mjs';
 import { brokenLinks } from './check-links.mjs';
+import { guideLinks } from './guide-links.mjs';
 import { exampleFileList, exampleMarkdown, isExampleSource } from './listings.mjs';
 import { llmsText } from './llms.mjs';
 import { PICTURE } from './markdown.mjs';
@@ -44,7 +45,7 @@ export async function buildSite(root, outDir, base) {
     const [manual, course] = [manualSidebar(pages), courseSidebar(pages)];
     const keywords = parseKeywords(readFileSync(`${root}/${KEYWORDS_FILE}`, 'utf8'), pages);
     log('generating the API reference');
-    const api = await writeApiDocs(root, `${work}/api`, { Manual: `${base}docs/`, Examples: `${base}examples/` });
+    const api = await writeApiDocs(root, `${work}/api`, { Manual: `${base}docs/`, Examples: `${base}examples/` }, guideLinks(pages, base));
 
     log('building the pages');
     const { description } = JSON.parse(readFileSync(`${root}/package.json`, 'utf8'));

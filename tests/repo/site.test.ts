@@ -214,6 +214,16 @@ test('a name links to the method that it means on its page, and to none if it ma
   assert.equal(meaningOf('other.list', [{ ...spaceList, receiver: 'users' }], [...symbols]), undefined);
 });
 
+test('the API reference links to the guides', () => {
+  for (const [page, guide] of Object.entries({
+    'interfaces/distrokv.Space': 'listing',
+    'interfaces/distrokv.Queue': 'queues',
+    'functions/distrokv.open': 'embedding',
+    'functions/distrokv_testing.memoryStore': 'testing',
+  }))
+    assert.ok(read(`api/${page}.html`).includes(`href="${BASE}docs/guides/${guide}.html#`), page);
+});
+
 test('Markdown that Vue would take for a template is shown as it is written', async () => {
   const { createMarkdownRenderer } = await load<{
     createMarkdownRenderer: (folder: string, options: unknown) => Promise<{ render: (text: string, env: object) => string }>;
