@@ -3,18 +3,21 @@
 // The only evidence is a record and an entry that disagree when both are read at one revision. Invariants 1 and 2 of plan.ts rule
 // that out for a healthy index, whatever is written or expires meanwhile. So the scans read the latest state, and only their
 // suspects are read again together.
+//
+// Looking up the record of each entry is the larger part of the work, and counting can replace it. An entry names one record, so
+// if the records of one revision have found as many entries as an index has at that revision, then it has no others.
 import { equalBytes } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, type mvccpb } from '@distrokv/proto';
 import type { Call } from '../call.ts';
-import { KvError } from '../errors.ts';
-import { mapKeyOf, prefixRange } from '../key-range.ts';
+import { KvError, orRolledBack } from '../errors.ts';
+import { type Range, mapKeyOf, narrow, prefixRange, successor } from '../key-range.ts';
 import { scanRange } from '../spaces/listing.ts';
 import { type Stored, readExpiries, readKeys, readLatest } from '../spaces/reads.ts';
 import { Superseded, unindexable } from './backfill.ts';
 import type { DeclaredIndex } from './declared-index.ts';
 import { readEnds } from './ends.ts';
 import { type Entry, entriesOf } from './plan.ts';
-import type { Progress } from './progress.ts';
+import { type Advance, type Progress, countKeys } from './progress.ts';
 import type { Table, View } from './table.ts';
 
 const CHUNK = { mostKeys: 1000, isLatest: true } as const;
@@ -44,6 +47,13 @@ export interface Batch<V> {
   readonly errors: readonly KvError[];
 }
 
+/** What a comparison of the records at one revision leaves to be done. */
+interface Unproven<V> {
+  /** The indexes that may have entries which no record has found. */
+  readonly indexes: readonly DeclaredIndex<V>[];
+  readonly records: Range | undefined;
+}
+
 type Pair = mvccpb.KeyValue | undefined;
 
 /** Its methods throw `Superseded` if a change of the definition could explain what they have found. */
@@ -61,19 +71,49 @@ export class Mismatches<V, K> {
     this.#rewrites = rewrites;
   }
 
-  /** Compares all entries, and then all records. */
+  /** Compares everything. It yields the mismatches of all entries before those of any record. */
   async *all(progress?: Progress): AsyncGenerator<Batch<V>> {
     const [{ session }, records] = [this.#table, this.#table.range({})];
     const indexes = this.#rewrites ? [] : this.#view.complete;
     const advance = await progress?.begin('check', [...indexes.map(({ prefix }) => prefixRange(prefix)), records]);
-    for (const index of [...indexes, undefined]) {
-      for await (const { pairs } of scanRange(session, index ? prefixRange(index.prefix) : records, this.#call, CHUNK)) {
+    const unproven = this.#rewrites ? { indexes, records } : yield* this.#whileHealthy(advance);
+    for (const index of [...unproven.indexes, undefined]) {
+      for await (const { pairs } of scanRange(session, index ? prefixRange(index.prefix) : unproven.records, this.#call, CHUNK)) {
         // `close` ends a comparison here instead of waiting for it.
         session.throwIfNotAccepting();
         yield await (index ? this.#compareEntries(index, pairs) : this.#compareRecords(pairs));
         advance?.(pairs.length);
       }
     }
+  }
+
+  /** Compares the records of one revision, until it meets a mismatch or loses that revision, and then counts the entries. */
+  async *#whileHealthy(advance: Advance | undefined): AsyncGenerator<Batch<V>, Unproven<V>> {
+    const [{ session }, { complete }] = [this.#table, this.#view];
+    const found = new Map(complete.map((index) => [index, 0]));
+    let [records, at] = [this.#table.range({}), 0];
+    try {
+      for await (const { pairs, revision } of scanRange(session, records, this.#call, { mostKeys: CHUNK.mostKeys })) {
+        session.throwIfNotAccepting();
+        const batch = await this.#compareRecords(pairs, (at = revision), found);
+        if (batch.mismatches.length > 0) return { indexes: complete, records };
+        yield batch;
+        advance?.(pairs.length);
+        const last = pairs.at(-1);
+        records = narrow(records, last && successor(last.key));
+      }
+      records = undefined;
+      for (const [index, count] of found) {
+        if (count !== (await countKeys(session, prefixRange(index.prefix), this.#call, at))) continue;
+        found.delete(index);
+        advance?.(count);
+      }
+    } catch (error) {
+      // A count may also be too long for one request.
+      const { code } = orRolledBack(error) as Partial<KvError>;
+      if (code !== 'compacted' && (code !== 'no-answer' || records !== undefined)) throw error;
+    }
+    return { indexes: [...found.keys()], records };
   }
 
   /** Compares both ends of the space and of each index. */
@@ -117,13 +157,16 @@ export class Mismatches<V, K> {
     }
   }
 
-  async #compareRecords(records: readonly Stored[]): Promise<Batch<V>> {
+  /** Reads their entries at the revision `at`, or the latest ones for 0, and adds those that name their records to `found`. */
+  async #compareRecords(records: readonly Stored[], at = 0, found?: Map<DeclaredIndex<V>, number>): Promise<Batch<V>> {
     const errors: KvError[] = [];
     const wanted = records.flatMap((record) =>
       Array.from(this.#wantedBy(record, errors).values(), ({ index, key }) => ({ index, entryKey: key, recordKey: record.key, record })),
     );
-    const entries = await this.#readLatest(wanted.map(({ entryKey }) => entryKey));
+    const entryKeys = wanted.map(({ entryKey }) => entryKey);
+    const entries = await (at === 0 ? this.#readLatest(entryKeys) : readKeys(this.#table.session, entryKeys, at, this.#call));
     const kinds = wanted.map(({ record }, i) => this.#lackOf(record, entries[i]));
+    for (const [i, { index }] of wanted.entries()) if (kinds[i] !== 'missing') found?.set(index, (found.get(index) ?? 0) + 1);
     const mismatches = await this.#confirmed(
       wanted.filter((_, i) => kinds[i] !== undefined),
       (suspect, entry, record) => {

@@ -33,8 +33,8 @@ export class Progress {
   }
 }
 
-export async function countKeys(session: Session, range: Range | undefined, call: Call): Promise<number> {
+export async function countKeys(session: Session, range: Range | undefined, call: Call, revision = 0): Promise<number> {
   if (range === undefined) return 0;
-  const request = { rangeEnd: range.rangeEnd, countOnly: true };
+  const request = { rangeEnd: range.rangeEnd, countOnly: true, revision };
   return (await session.readInBulk(call, (signal) => session.client.get(range.key, { ...request, ...signal }))).count;
 }
