@@ -13,6 +13,7 @@ import { type KeyRange, isEmptyRange, isInRange, keyRange } from './key-range.ts
 import type { Gaps } from './read/gaps.ts';
 import { KeyScan } from './read/key-scan.ts';
 import { LARGE_VALUE_BYTES, readEntry } from './read/range.ts';
+import type { UnleasedRanges } from './read/unleased-ranges.ts';
 import { StepWork, type Steps, type Work, isSteps } from './steps.ts';
 import type { Change } from './storage/history.ts';
 import { type KeyRecord, type RecordHead, decodeRecord } from './storage/record.ts';
@@ -30,6 +31,7 @@ export interface CompareContext {
    */
   readonly headOf?: (key: Uint8Array) => RecordHead | undefined;
   readonly gaps: Gaps;
+  readonly unleased?: UnleasedRanges;
   /** Returns the changes after a revision and up to `at`, or undefined if the history no longer has them. */
   readonly changesSince?: (revision: number, nonBlocking: boolean) => Iterable<Change | Promise<unknown>> | undefined;
 }
@@ -83,8 +85,15 @@ function* evaluateCompareInSteps(context: CompareContext, compare: ScannedCompar
   if (range.single) return (yield* evaluateKey(context, compare, compare.key)) ?? matchesMissingKey(compare);
   const validated = compare.scan && (yield* validate(context, compare, range, compare.scan));
   if (validated !== undefined) return validated;
-  const { holds, key } = yield* scan(context, compare, range);
+  const unleased = requiresNoLease(compare) ? context.unleased : undefined;
+  if (unleased !== undefined && (yield* unleased.has(range, context.at))) return true;
+  const { holds, key, cost } = yield* scan(context, compare, range);
+  if (holds) unleased?.add(range, context.at, cost);
   return holds && (key.length > 0 || matchesMissingKey(compare));
+}
+
+function requiresNoLease(compare: pb.Compare): boolean {
+  return compare.target === pb.CompareTarget.LEASE && compare.result === pb.CompareResult.EQUAL && matchesMissingKey(compare);
 }
 
 /** Scans until a key does not match. */

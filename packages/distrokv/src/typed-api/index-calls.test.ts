@@ -1,7 +1,8 @@
 // The calls of an index beyond `find` and `list`: reads in a transaction, `count`, `clear`, and updates that share a commit.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { seededRandom } from '@distrokv/base';
+import { fromUtf8, seededRandom } from '@distrokv/base';
+import type { etcdserverpb as pb } from '@distrokv/client';
 import { IndexError, type IndexedTransaction, type KvError, indexed, json } from '@distrokv/kv';
 import { z } from 'zod';
 import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
@@ -109,6 +110,44 @@ test('a date is the same index key as its time, and an invalid one is rejected',
   assert.deepEqual(await events.by.at.list({ lt: new Date(10) }).toArray(), [['early', -1], ['middle', 9]]); // prettier-ignore
   assert.deepEqual(await events.by.at.find(10 as never), ['late', 10]);
   await assert.rejects(events.set('never', 'soon'), { name: 'TypeError', message: /^index at: .* the date is invalid/ });
+});
+
+test('a long count is left to the server, unless an entry expires', async (t) => {
+  let fetched = 0;
+  const { users, plain, until } = await setUpUsers(t, async (_path, send) => {
+    const response = (await send()) as { readonly kvs?: readonly unknown[] };
+    fetched += response.kvs?.length ?? 0;
+    return response;
+  });
+  for (const i of numbers(10)) await users.setMany(numbers(30).map((j) => member(`${i}.${j}`, j)));
+  fetched = 0;
+  assert.deepEqual([await users.by.team.count(), fetched], [300, 100]);
+  await users.set(...member('last', 99), { ttl: '5s' });
+  assert.equal(await users.by.team.count(), 301);
+  await until(async () => (await users.get('last')) === undefined);
+  assert.equal(await users.by.team.count(), 300);
+  await assert.rejects(indexed(plain, { version: 1, indexes: { team: { ...INDEXES.team, unique: true } } }).by.team.count(), IndexError);
+});
+
+test('verify reads no record twice if all is well, and goes on when its revision is compacted', async (t) => {
+  let onRange = (_key: string): Promise<unknown> | undefined => undefined;
+  const { users, admin, force } = await setUpUsers(t, async (path, send, request) => {
+    if (path.endsWith('/Range') && !(request as pb.RangeRequest).countOnly) await onRange(fromUtf8((request as pb.RangeRequest).key));
+    return send();
+  });
+  for (const i of numbers(5)) await users.setMany(numbers(30).map((j) => member(`${i}.${j}`, j)));
+  // A record that has been compared is deleted before the second page is read.
+  let deleted = 0;
+  onRange = (key) => {
+    assert.ok(!key.startsWith('users.index/by/'));
+    return key.startsWith('users/3') ? users.delete(`0.${deleted++}`) : undefined;
+  };
+  assert.deepEqual([await users.verify(), deleted], [{ ...CLEAN, records: 150 }, 1]);
+  await force('2.2', undefined);
+  onRange = (key) => (key.startsWith('users/3') ? users.delete(`0.${deleted++}`) : undefined);
+  assert.deepEqual(await users.verify(), { ...CLEAN, records: 148, stale: 2 });
+  onRange = async (key) => key.startsWith('users/3') && admin.compact((await admin.put('other', '')).header?.revision ?? 0);
+  assert.deepEqual(await users.verify(), { ...CLEAN, records: 147, stale: 2 });
 });
 
 test('count agrees with list, also while entries outlive their records', async (t) => {

@@ -10,7 +10,7 @@
 // A range can be arbitrarily large, and it shares the event loop with Raft. It therefore runs in steps (steps.ts) and
 // is charged against the response size limit as it grows. `rangeChunks` streams a range in key order without holding
 // all of it in memory.
-import { EMPTY, type Revision, assert, copyOut, isYieldForced, revision } from '@distrokv/base';
+import { ByteSearch, EMPTY, type Revision, assert, copyOut, isYieldForced, revision } from '@distrokv/base';
 import type { KeyValue as Entry, Keyspace, PointReads } from '@distrokv/lsm';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import { ResponseSizeLimit, MAX_RANGE_BYTES, keyValueBytes, responseTooLarge } from '../response-size-limit.ts';
@@ -27,6 +27,9 @@ import { KeyScan, type KeyScanOptions } from './key-scan.ts';
 export const ADMISSION_CHECK_BYTES: number = 256 << 10;
 /** It also prunes at this many candidates beyond twice the limit, because a small pair takes ten times its size in the heap. */
 const MAX_SPARE_CANDIDATES = 128;
+
+/** A page ends when it has left out this many keys, which bounds the time of one request. */
+const MAX_OMITTED_KEYS = 100_000;
 
 /** Reading a value of at least this size takes a step of its own. */
 export const LARGE_VALUE_BYTES: number = 64 << 10;
@@ -59,8 +62,15 @@ export interface RangeReadOptions extends Omit<KeyScanOptions, 'reverse'> {
   readonly summaries?: RangeSummaries;
   readonly segments?: SegmentCounts;
   readonly valueMemory?: ValueMemory | undefined;
+  readonly hints?: RangeHints;
+}
+
+/** Work that the caller does not need. It must also accept the response that it would get without these. */
+export interface RangeHints {
   /** Ends the scan at the limit. `count` is then only a lower bound. */
   readonly skipsCount?: boolean;
+  /** With `skipsCount`, a scan in the order of the keys may leave out those that lack these bytes, and may end before the limit. */
+  readonly keyContains?: Uint8Array | undefined;
 }
 
 /**
@@ -110,7 +120,7 @@ function chargeResult(result: RangeResult, sizeLimit: ResponseSizeLimit): RangeR
 
 function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, options: RangeReadOptions & RangeLimits): Steps<RangeResult> {
   const { at, segments, gaps, nonBlocking, sizeLimit, hasRoom } = options;
-  const skipsCount = options.skipsCount === true && !request.countOnly;
+  const skipsCount = options.hints?.skipsCount === true && !request.countOnly;
   const summaries = skipsCount ? undefined : options.summaries;
   const filtered = hasFilters(request);
   const isByKey = request.sortTarget === pb.SortTarget.KEY;
@@ -123,7 +133,10 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
   const cached = summaries && (yield* summaries.get(range, at));
   if (cached !== undefined && (fetchLimit === 0 || cached.count === 0)) return { kvs, more: false, count: cached.count };
   const withValues = needsValues(request);
-  let count = 0;
+  const keyContains = skipsCount && isByKey && !filtered ? options.hints.keyContains : undefined;
+  const search = keyContains && new ByteSearch(keyContains);
+  const maxOmitted = search !== undefined && isYieldForced('step') ? 2 : MAX_OMITTED_KEYS;
+  let [count, omitted] = [0, 0];
   // Candidates that are pruned later would keep the lent memory occupied.
   const valueMemory = fetchAll ? undefined : options.valueMemory;
   const { bytes: bytesBefore, count: countBefore } = sizeLimit;
@@ -142,6 +155,10 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
         continue;
       }
       count++;
+      if (search !== undefined && !search.occursIn(keys.key) && ++omitted < maxOmitted) {
+        if (work.add(0)) yield;
+        continue;
+      }
       let valueBytes = 0;
       if (kvs.length < fetchLimit && (!filtered || passesFilters(request, keys.header(), keys.modRevision))) {
         let record = withValues ? keys.readRecord() : undefined;
@@ -160,6 +177,8 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
       }
       if (sizeLimit.isOver) throw responseTooLarge(sizeLimit.mostBytes);
       if (count === cached?.count || (kvs.length === fetchLimit && (skipsCount || cached !== undefined))) break;
+      // The next page starts after the key that has just been added.
+      if (omitted === maxOmitted) return { kvs, more: true, count };
       if (segments !== undefined && kvs.length === fetchLimit && !reverse) {
         count += yield* segments.countRest(keys, range.to, at);
         break;

@@ -2,7 +2,7 @@
 // deleted keys never changes a response.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fromUtf8, seededRandom, utf8 } from '@distrokv/base';
+import { forceYields, fromUtf8, seededRandom, utf8 } from '@distrokv/base';
 import { VALUE_PREFIX_BYTES } from '@distrokv/lsm';
 import { browse, etcdserverpb as pb } from '@distrokv/proto';
 import type { Command } from '../commands/table.ts';
@@ -85,7 +85,7 @@ test('a page that needs no count does not scan the rest of the range, and leaves
   const f = await StoreFixture.open();
   await f.apply(...putEach(3000, 'v'));
   for (const sortOrder of [pb.SortOrder.ASCEND, pb.SortOrder.DESCEND]) {
-    const first = f.store.reads.rangeSteps(all({ limit: 10, sortOrder }), undefined, undefined, true).steps.next();
+    const first = f.store.reads.rangeSteps(all({ limit: 10, sortOrder }), undefined, undefined, { skipsCount: true }).steps.next();
     assert.ok(first.done === true);
     assert.deepEqual([first.value.kvs.length, first.value.more, first.value.count], [10, true, 11]);
   }
@@ -173,4 +173,20 @@ test('keys with many versions are counted in shorter segments', async () => {
   const counts = [...f.store.reads.caches.segments.all()].map(({ count }) => count);
   assert.ok(counts.length >= 3 && counts.every((count) => count < 250), `segments of ${counts.join(', ')} keys`);
   assert.equal(f.range(range(keyOf(123), { end: keyOf(678), limit: 1 })).count, 555);
+});
+
+test('a page leaves out the keys that lack a text, and one that ends early tells where to continue', async (t) => {
+  const f = await StoreFixture.open();
+  await f.apply(...putEach(300, 'v'));
+  const read = (fields: RangeFields): [string[], boolean] => {
+    const hints = { skipsCount: true, keyContains: utf8('77') };
+    const { kvs, more } = runSteps(f.store.reads.rangeSteps(all(fields), undefined, undefined, hints).steps);
+    return [kvs.map(({ key }) => fromUtf8(key)), more];
+  };
+  assert.deepEqual(read({ limit: 3 }), [[77, 177, 277].map(keyOf), false]);
+  assert.deepEqual(read({ limit: 2, ...DESCEND }), [[277, 177].map(keyOf), true]);
+  assert.equal(f.range(all({ limit: 3 })).count, 300);
+  forceYields((point) => point === 'step');
+  t.after(() => forceYields(undefined));
+  assert.deepEqual(read({ limit: 3 }), [[keyOf(1)], true]);
 });

@@ -26,6 +26,7 @@ import {
   type ChunkOptions,
   type RangeCaches,
   type RangeChunks,
+  type RangeHints,
   type RangeResult,
   type RoomCheck,
   type ValueMemory,
@@ -44,6 +45,7 @@ import { type Steps, type Work, after, afterWait, isSteps } from '../steps.ts';
 import { type TxnPath, choosePath, forEachOp, onlyReads, revisionHeader, runPath } from '../txn.ts';
 import { Gaps } from './gaps.ts';
 import type { Turnover } from './turnover.ts';
+import type { UnleasedRanges } from './unleased-ranges.ts';
 
 export type Peeked = Readonly<PeekedValue> | 'absent';
 
@@ -66,6 +68,7 @@ export interface ReadsOptions {
   readonly kv: Keyspace;
   readonly history: History;
   readonly turnover: Turnover;
+  readonly unleased: UnleasedRanges;
   readonly retention: Retention;
   readonly deletions: Deletions;
   /** The store's live state object. */
@@ -191,7 +194,7 @@ export class Reads {
     request: pb.RangeRequest,
     hasRoom?: RoomCheck,
     valueMemory?: ValueMemory,
-    skipsCount = false,
+    hints: RangeHints = {},
   ): {
     readonly steps: Steps<RangeResult>;
     readonly toResponse: (result: RangeResult) => pb.RangeResponse;
@@ -200,7 +203,7 @@ export class Reads {
     this.#options.counts.ranges++;
     const at = request.revision > 0 ? revision(request.revision) : this.#state.revision;
     const { summaries, segments, gaps } = this.#caches;
-    const options = { at, summaries, segments, gaps, nonBlocking: true, sizeLimit: this.newSizeLimit(), hasRoom, valueMemory, skipsCount };
+    const options = { at, summaries, segments, gaps, nonBlocking: true, sizeLimit: this.newSizeLimit(), hasRoom, valueMemory, hints };
     const steps = this.#pin(rangeSteps(this.#kv, request, options), this.waitForRange(request, at));
     // The header carries the revision that was current at the call, whichever revision was read. With a later one, a
     // client that starts a watch from the header's revision would miss the changes in between.
@@ -387,7 +390,7 @@ export class Reads {
   }
 
   #comparing(at: Revision): CompareContext {
-    return { kv: this.#kv, at, nonBlocking: NON_BLOCKING, gaps: this.#caches.gaps };
+    return { kv: this.#kv, at, nonBlocking: NON_BLOCKING, gaps: this.#caches.gaps, unleased: this.#options.unleased };
   }
 
   #pathOf(request: pb.TxnRequest, at: Revision): Work<TxnPath> {

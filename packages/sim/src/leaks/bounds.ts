@@ -22,6 +22,7 @@ export const BOUNDS: ReadonlyMap<string, number> = new Map([
   ['BufferPool.#blocks', 1024 * 5], // MAX_BLOCKS
   ['BufferPool.#free', ((256 << 20) / 4096) * 2], // The blocks that fit in the engine's memory.
   ['RangeSummaries.#summaries', 256 * 10], // MAX_ENTRIES
+  ['UnleasedRanges.#ranges', 256 * 4], // MAX_RANGES
   ['IndexGuard.#slots', 1024 * 4], // SLOTS
   ['Turnover.#chunks', 64 * 6], // MAX_CHUNKS
   ['Turnover.#omissions', 64 * 20], // MAX_OMISSIONS

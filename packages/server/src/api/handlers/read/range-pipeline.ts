@@ -115,7 +115,9 @@ export class RangePipeline {
     const startedMs = env.clock.monotonicMs();
     try {
       const skipsCount = request.limit > 0 && call.metadata.get('count') === 'none';
-      const { steps, toResponse } = store.reads.rangeSteps(request, hasRoom, arena, skipsCount);
+      const text = skipsCount ? call.metadata.get('key-contains') : undefined;
+      const hints = { skipsCount, keyContains: text === undefined ? undefined : Buffer.from(text, 'hex') };
+      const { steps, toResponse } = store.reads.rangeSteps(request, hasRoom, arena, hints);
       const result = this.#admission.run(steps, call);
       if (!(result instanceof Promise)) return this.#succeeded(toResponse(result), startedMs);
       return result.then(
