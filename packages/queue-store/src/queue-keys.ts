@@ -226,6 +226,11 @@ export class QueueKeys {
   }
 }
 
+/** Returns a text that the `todo/` key of each job of a group contains. */
+export function groupInKey(name: string): string {
+  return `/${escapeSlashes(name)}/`;
+}
+
 /** An ID may contain slashes, so those in the group's name are escaped. */
 function formatPlace(group: GroupPlace | undefined): string {
   return group === undefined ? '' : `/${group.turn}/${escapeSlashes(group.name)}`;

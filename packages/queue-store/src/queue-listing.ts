@@ -1,20 +1,18 @@
 // Lists the jobs of a queue by state and by group, counts those of a group, and finds the one that has waited longest.
 //
 // A state is a few ranges of keys: a part of each lane, or one folder. A listing reads their keys in pages, and looks up each
-// job that may belong to it. Groups have no index, so a search by group reads the keys of all grouped jobs, or the reasons of
-// all dead jobs, and keeps only one page of them in memory.
+// job that may belong to it. Groups have no index, so a search by group has the server pass over the keys of all grouped jobs, or
+// reads the reasons of all dead jobs, and keeps only one page of them in memory.
 import { EMPTY, compareBytes, concatBytes, utf8 } from '@distrokv/base';
 import { type JobCounts, REASON_PAGES, findLanes } from './queue-control.ts';
 import { type JobPairs, type JobReport, type QueueSource, type QueueState, readJob, reportOf, unfinishedState } from './queue-jobs.ts';
-import { type DeadFolder, type JobKey, type KeyRange, type QueueKeys, priorityOf } from './queue-keys.ts';
+import { type DeadFolder, type JobKey, type KeyRange, type QueueKeys, groupInKey, priorityOf } from './queue-keys.ts';
 import { idsInFolder } from './queue-nesting.ts';
 import { type PageSizes, type QueuePair, type QueueReader, rangePages, readerAtOneRevision } from './queue-reading.ts';
 import { readFailure } from './queue-records.ts';
 
 /** A listing looks up this many jobs concurrently. */
 const LOOKUP_BATCH = 32;
-/** etcd counts the rest of the range for each page, so a search takes large ones. */
-const GROUP_PAGES = { mostKeys: 10_000 } as const;
 /** No text in UTF-8 has this byte. */
 const AFTER_ALL_IDS = Uint8Array.of(0xfe);
 
@@ -44,7 +42,6 @@ export interface QueueScan {
   nowMs(): number;
   /** The IDs of jobs that are known to be in another state, and need no lookup. */
   readonly skipped?: ReadonlySet<string> | undefined;
-  readonly sizes?: PageSizes;
 }
 
 /** One range of a listing. The place of a job is `rank`, followed by its key without `prefix`. */
@@ -86,8 +83,8 @@ export async function* scanJobs(keys: QueueKeys, scan: QueueScan, query: JobQuer
   }
 }
 
-async function sectionsOf(keys: QueueKeys, scan: QueueScan, { state, group }: JobQuery): Promise<Section[]> {
-  const { sizes = {} } = scan;
+async function sectionsOf(keys: QueueKeys, scan: QueueScan, { state, group, limit }: JobQuery): Promise<Section[]> {
+  const sizes = { firstKeys: Math.max(1, limit) + (scan.skipped?.size ?? 0) };
   if (state === 'dead' && group !== undefined) return [reasonsOf(keys, group)];
   if (state === 'running') return [{ ...folderSection(keys, 'busy'), sizes }];
   if (state === 'dead') return keys.deadFolders.map((folder) => ({ ...folderSection(keys, folder), sizes }));
@@ -100,12 +97,17 @@ async function sectionsOf(keys: QueueKeys, scan: QueueScan, { state, group }: Jo
       prefix: keys.range('todo').key,
       // A lane's priority has at most three digits, so the rank has four.
       rank: utf8(`${2000 - priorityOf(lane)}`),
-      sizes: group === undefined ? sizes : GROUP_PAGES,
+      sizes: group === undefined ? sizes : { ...sizes, ...groupPages(group) },
       candidate({ key }) {
         const seenAt = keys.readTodo(key);
         return seenAt && (group === undefined || seenAt.group?.name === group) ? { id: seenAt.id, seenAt } : undefined;
       },
     }));
+}
+
+/** etcd returns the keys of all groups, and counts the rest of the range for each page, so a search takes large ones. */
+function groupPages(group: string): PageSizes {
+  return { mostKeys: 10_000, keyContains: groupInKey(group) };
 }
 
 function folderSection(keys: QueueKeys, folder: 'busy' | DeadFolder | 'reason'): Omit<Section, 'sizes'> {
@@ -150,7 +152,6 @@ export async function readJobPage(
     find: (id, seenAt) => readJob(keys, source, id, { seenAt, at: revision }),
     nowMs: () => nowMs,
     skipped,
-    sizes: { firstKeys: query.limit + (skipped?.size ?? 0) },
   };
   const jobs: ListedJob[] = [];
   for await (const job of scanJobs(keys, scan, query)) jobs.push(job);
@@ -171,7 +172,7 @@ export async function readGroupCounts(keys: QueueKeys, readLatest: QueueReader, 
   const running = await runningIds(keys, read);
   const counts = { waiting: 0, delayed: 0, running: 0, dead: 0, paused };
   for (const lane of keys.groupLanes)
-    for await (const page of rangePages(read, keys.laneRange(lane), GROUP_PAGES))
+    for await (const page of rangePages(read, keys.laneRange(lane), groupPages(group)))
       for (const job of page.map(({ key }) => keys.readTodo(key)))
         if (job?.group?.name === group) counts[unfinishedState(job, running.has(job.id), nowMs)]++;
   const reasons = reasonsOf(keys, group);

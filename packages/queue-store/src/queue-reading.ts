@@ -12,6 +12,7 @@ export type QueueReader = (
   range: KeyRange,
   options?: Partial<Pick<etcdserverpb.RangeRequest, 'revision' | 'limit' | 'keysOnly' | 'countOnly'>> & {
     readonly sort?: typeof DESCENDING;
+    readonly keyContains?: string;
   },
 ) => Promise<{
   readonly header: { readonly revision: number } | undefined;
@@ -26,16 +27,18 @@ export interface PageSizes {
   readonly mostKeys?: number;
   readonly keysOnly?: boolean;
   readonly isDescending?: boolean;
+  /** The reader may leave out the keys that lack this text. */
+  readonly keyContains?: string;
 }
 
 /** Yields the pairs of a range in pages, by default without their values. */
 export async function* rangePages(
   read: QueueReader,
   whole: KeyRange,
-  { mostKeys = PAGE_KEYS, firstKeys = PAGE_KEYS, keysOnly = true, isDescending = false }: PageSizes = {},
+  { mostKeys = PAGE_KEYS, firstKeys = PAGE_KEYS, keysOnly = true, isDescending = false, ...hints }: PageSizes = {},
 ): AsyncGenerator<readonly QueuePair[], void, undefined> {
   for (let [range, limit] = [whole, Math.min(firstKeys, mostKeys)]; ; limit = Math.min(4 * limit, mostKeys)) {
-    const { kvs, more } = await read(range, { keysOnly, limit, ...(isDescending && { sort: DESCENDING }) });
+    const { kvs, more } = await read(range, { keysOnly, limit, ...hints, ...(isDescending && { sort: DESCENDING }) });
     yield kvs;
     const last = kvs.at(-1);
     if (!more || last === undefined) return;

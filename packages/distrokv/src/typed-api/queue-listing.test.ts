@@ -130,3 +130,19 @@ test('a wrong group, limit or cursor is refused', async (t) => {
   await assert.rejects(queue.list('dead').page('not a cursor'), CursorError);
   await assert.rejects(queue.oldestWaitingMs({ group: 'a' } as object), /group/);
 });
+
+test('a listing with a limit, and the counts and jobs of a group, do not fetch the keys of the other jobs', async (t) => {
+  let fetched = 0;
+  const { kv } = await setUp(t, async (_path, send) => {
+    const response = (await send()) as { readonly kvs?: readonly unknown[] };
+    fetched += response.kvs?.length ?? 0;
+    return response;
+  });
+  const queue = kv.queue('q', text);
+  await Promise.all(Array.from({ length: 200 }, (_, i) => queue.send(`${i}`, { group: i % 100 === 99 ? 'é/%' : 'other' })));
+  fetched = 0;
+  assert.equal((await queue.list('waiting', { limit: 1 }).toArray()).length, 1);
+  assert.equal((await queue.counts({ group: 'é/%' })).waiting, 2);
+  assert.equal((await readPages(queue.list('waiting', { group: 'é/%', limit: 1 }))).length, 2);
+  assert.ok(fetched < 50, `${fetched} keys`);
+});
