@@ -1,5 +1,6 @@
 // What the other workspaces may import. Applications get only the names that published.ts lists.
 export * from './published.ts';
+export type { VersionedEntry } from './api/write.ts';
 export { isStoreFile } from './file-names.ts';
 export { hashKey } from './keys/bloom.ts';
 export { fenceStore } from './recovery.ts';

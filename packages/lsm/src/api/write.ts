@@ -118,3 +118,15 @@ export interface UnloggedWriter {
    */
   commit(): Promise<void> | undefined;
 }
+
+/**
+ * A version of a key. Its bytes are borrowed.
+ *
+ * @internal
+ */
+export interface VersionedEntry {
+  readonly key: Uint8Array;
+  readonly version: number;
+  /** Undefined for a delete. */
+  readonly value: Uint8Array | undefined;
+}

@@ -2,7 +2,7 @@
 // time slices and yields to the event loop between them, so even a large flush cannot delay a heartbeat.
 import type { Env } from '@distrokv/env';
 import { syncDirectoryOrFail } from '@distrokv/log-file';
-import type { Cursor } from '../keys/cursor.ts';
+import type { CursorEntry } from '../keys/cursor.ts';
 import { tableName, valueFileName } from '../file-names.ts';
 import { type BlockFormat, TableWriter, type WrittenTable } from './table-writer.ts';
 import type { Codec } from '../engine.ts';
@@ -38,21 +38,25 @@ export interface RunWriterOptions extends BlockFormat, TableEncoding {
 }
 
 /** A `MergingCursor`, or a key range of one. */
-interface Entries {
-  readonly top: Cursor | undefined;
+interface Entries<Entry> {
+  readonly top: Entry | undefined;
   step(): void;
 }
 
 /** Decides which entries to write. `Retention` implements it. */
-interface EntryFilter {
-  keeps(entry: Cursor): boolean;
+interface EntryFilter<Entry> {
+  keeps(entry: Entry): boolean;
 }
 
 /**
  * Writes the remaining `entries` that `retention` keeps. The tables are durable when it returns. On failure it deletes
  * them as far as possible, and the next open deletes any orphans.
  */
-export async function writeRun(entries: Entries, retention: EntryFilter, options: RunWriterOptions): Promise<WrittenTable[]> {
+export async function writeRun<Entry extends CursorEntry>(
+  entries: Entries<Entry>,
+  retention: EntryFilter<Entry>,
+  options: RunWriterOptions,
+): Promise<WrittenTable[]> {
   const { env, directory } = options;
   const finished: WrittenTable[] = [];
   const values = { ...options, valueFileBytes: VALUE_FILE_FACTOR * options.tableBytes };
@@ -83,9 +87,9 @@ export async function writeRun(entries: Entries, retention: EntryFilter, options
 }
 
 /** Adds one slice of entries. Returns true if the table is full and the next entry has a new key. */
-function fillSlice(
-  entries: Entries,
-  retention: EntryFilter,
+function fillSlice<Entry extends CursorEntry>(
+  entries: Entries<Entry>,
+  retention: EntryFilter<Entry>,
   writer: TableWriter,
   { tableBytes, ownThread = false }: RunWriterOptions,
 ): boolean {

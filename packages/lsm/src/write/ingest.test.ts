@@ -361,3 +361,27 @@ test('a finished table file in a durable directory survives a power failure', as
   assert.equal((await engine.ingest(engine.keyspace('meta'), [path])).entries, 50);
   await engine.close();
 });
+
+test('sorted entries are ingested without a file, and not at all if they are out of order or the caller gives up', async () => {
+  const env = createMemoryEnv({ seed: 1 });
+  const engine = await open(env);
+  const entries = Array.from({ length: 6000 }, (_, i) => ({
+    key: keyOf(i >> 1),
+    version: 2 - (i % 2),
+    value: i % 4 === 0 ? undefined : utf8(`sorted ${i}`),
+  }));
+  const ingest = (list: typeof entries, pause = async (): Promise<void> => {}) => engine.ingestSorted(engine.keyspace('data'), list, pause);
+  await assert.rejects(ingest([...entries, ...entries.slice(-1)]), /must be sorted/);
+  await assert.rejects(
+    ingest(entries, () => Promise.reject(new Error('interrupted'))),
+    /interrupted/,
+  );
+  assert.deepEqual([read(engine, 'data', 1), (await env.fs.readDirectory('/db')).filter((name) => name.includes('.sst'))], [undefined, []]);
+  assert.equal((await ingest(entries)).entries, 6000);
+  const reopened = await open(crash(env));
+  assert.deepEqual(
+    [read(reopened, 'data', 0), read(reopened, 'data', 0, 1), read(reopened, 'data', 2999)],
+    [undefined, 'sorted 1', 'sorted 5998'],
+  );
+  await reopened.close();
+});

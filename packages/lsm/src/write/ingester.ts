@@ -3,16 +3,18 @@
 import { defined } from '@distrokv/base';
 import { isTransient } from '@distrokv/log-file';
 import type { IngestReport, Keyspace } from '../engine.ts';
+import type { VersionedEntry } from '../api/write.ts';
 import { LsmError } from '../errors.ts';
 import { type Health, resourceError } from '../fail-stop.ts';
 import type { Flusher } from '../compaction/flusher.ts';
 import type { Memtables } from '../memtable/memtable-list.ts';
 import { type CopiedTables, copyFiles, deepestLevel, ingestionVersion } from './ingest.ts';
+import { copyEntries } from './ingest-sorted.ts';
 import { type KeyspaceState, stateOf } from '../keys/keyspace-state.ts';
 import type { Compactor } from '../compaction/compactor.ts';
 import { type Settings, encodingAt } from '../options.ts';
 import type { TableWriteOptions } from '../compaction/background-work.ts';
-import { removeTables } from '../table/run-writer.ts';
+import { type RunWriterOptions, removeTables } from '../table/run-writer.ts';
 import { writtenBytesOf } from '../table/table-writer.ts';
 import type { Tree } from '../tree/tree.ts';
 import { LAST_LEVEL } from '../tree/version.ts';
@@ -32,6 +34,9 @@ export interface IngesterOptions {
   readonly hasPendingWrites: (keyspace: KeyspaceState) => boolean;
 }
 
+/** Writes the entries of an ingestion to tables of the store. See `copyFiles`. */
+type Copy = (keyspace: KeyspaceState, version: number | undefined, options: RunWriterOptions) => Promise<CopiedTables>;
+
 export class Ingester {
   readonly #options: IngesterOptions;
   /** The tail of the promise chain that serializes ingestions. */
@@ -43,7 +48,15 @@ export class Ingester {
   }
 
   ingest(keyspace: Keyspace, paths: readonly string[]): Promise<IngestReport> {
-    const done = this.#queue.then(() => this.#ingest(stateOf(keyspace, this.#options.owner), paths));
+    return this.#enqueue(keyspace, (state, version, options) => copyFiles(options.env, paths, state, version, options));
+  }
+
+  ingestSorted(keyspace: Keyspace, entries: Iterable<VersionedEntry>, afterSlice: () => Promise<void>): Promise<IngestReport> {
+    return this.#enqueue(keyspace, (state, _version, options) => copyEntries(entries, state, { ...options, afterSlice }));
+  }
+
+  #enqueue(keyspace: Keyspace, copy: Copy): Promise<IngestReport> {
+    const done = this.#queue.then(() => this.#ingest(stateOf(keyspace, this.#options.owner), copy));
     this.#queue = done.catch(() => {});
     return done;
   }
@@ -53,11 +66,11 @@ export class Ingester {
     await this.#queue;
   }
 
-  async #ingest(keyspace: KeyspaceState, paths: readonly string[]): Promise<IngestReport> {
+  async #ingest(keyspace: KeyspaceState, copy: Copy): Promise<IngestReport> {
     const { settings, health, memtables, writeOptions } = this.#options;
     const version = keyspace.versions === 'latest' ? ingestionVersion(memtables.sequence) : undefined;
     try {
-      const copied = await copyFiles(settings.env, paths, keyspace, version, { ...writeOptions, ...encodingAt(settings, LAST_LEVEL) });
+      const copied = await copy(keyspace, version, { ...writeOptions, ...encodingAt(settings, LAST_LEVEL) });
       this.bytesWritten += writtenBytesOf(copied.tables);
       return await this.#install(keyspace, version, copied);
     } catch (error) {

@@ -331,6 +331,7 @@ export function* checkLeaseKeys({ kv, leases, leaseKeys }: StoreKeyspaces): Chec
     const id = Buffer.from(entry).readBigInt64BE(0);
     yield exists(id) && leaseOf(kv, entry.subarray(ID_BYTES)) === id ? undefined : [leaseKeys, entry, undefined];
   }
+  if (leases.count({ limit: 1 }) === 0) return;
   for (const [key, id] of scanLeases(kv))
     yield exists(id) && !leaseKeys.getSync(attachmentKey(id, key)) ? [leaseKeys, attachmentKey(id, key), EMPTY_VALUE] : undefined;
 }

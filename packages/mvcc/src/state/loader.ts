@@ -1,9 +1,7 @@
 // Builds the initial store of a restored cluster, in one of two ways. When restoring an etcd snapshot, it populates an
-// empty engine: the keys are ingested as SSTables that the caller builds (see `recordBytes`), and everything else goes
-// through the loader. When adopting the store of another cluster, it removes the state that was specific to that
-// cluster.
-import { EMPTY, type LogIndex, type Term, assert, revision } from '@distrokv/base';
-import type { Engine } from '@distrokv/lsm';
+// empty engine. When adopting the store of another cluster, it removes the state that was specific to that cluster.
+import { EMPTY, type LogIndex, type Term, assert, copyRange, ensureCapacity, equalRanges, revision } from '@distrokv/base';
+import type { Engine, VersionedEntry } from '@distrokv/lsm';
 import type { etcdserverpb as pb, mvccpb } from '@distrokv/proto';
 import { writeLevel } from '../feature-levels.ts';
 import { RecordHead, decodeRecord } from '../storage/record.ts';
@@ -54,24 +52,40 @@ export class StoreLoader {
     this.#indexers = eachPart('import').flatMap(({ run }) => run(this.#state, from) ?? []);
   }
 
-  /**
-   * Appends the next change to the history. `subRevision` is its index within its revision. Await the promise, if there
-   * is one.
-   */
-  change(at: number, subRevision: number, key: Uint8Array): Promise<void> | undefined {
+  /** Appends the next change to the history. `subRevision` is its index within its revision. Call `commit` now and then. */
+  change(at: number, subRevision: number, key: Uint8Array): void {
     this.#state.keys.history.write(revision(at), subRevision, key, 0, key.length);
-    return this.commit();
   }
 
-  /** Indexes a version of a key, given its `recordBytes`, and returns the record to store. */
-  version(key: Uint8Array, bytes: Uint8Array, isLive: boolean): Uint8Array {
-    const record = decodeRecord(bytes);
-    const { lease } = record;
-    for (const index of this.#indexers) index(key, record, isLive);
-    return record.lease === lease ? bytes : recordBytes(record);
+  /**
+   * Writes all versions of all keys straight to SSTables, which spares them the memtable and the LSM compactions. They
+   * must be sorted by key and then newest first, and their values are `recordBytes`. `onProgress` gets the number so far.
+   */
+  async ingest(versions: Iterable<VersionedEntry>, onProgress: (done: number) => Promise<void>): Promise<void> {
+    const indexers = this.#indexers;
+    let done = 0;
+    function* indexed(): Generator<VersionedEntry, void, undefined> {
+      let [last, lastLength]: [Uint8Array, number] = [EMPTY, -1];
+      for (const entry of versions) {
+        const { key, value } = entry;
+        const isNewest = key.length !== lastLength || !equalRanges(key, 0, key.length, last, 0, lastLength);
+        last = ensureCapacity(last, 0, key.length);
+        lastLength = copyRange(key, 0, key.length, last, 0);
+        done++;
+        const record = value && decodeRecord(value);
+        const lease = record?.lease;
+        if (record) for (const index of indexers) index(key, record, isNewest);
+        yield record && record.lease !== lease ? { ...entry, value: recordBytes(record) } : entry;
+      }
+    }
+    // An ingestion ends only when the writes of the indexers are committed.
+    await this.#engine.ingestSorted(this.#state.spaces.kv, indexed(), async () => {
+      await this.commit();
+      await onProgress(done);
+    });
   }
 
-  /** Commits the writes so far. Call it before ingesting SSTables, because ingestion waits for uncommitted writes. */
+  /** Commits the writes so far. Await the promise, if there is one. */
   commit(): Promise<void> | undefined {
     return this.#state.spaces.writer.commit();
   }
@@ -114,7 +128,7 @@ export function recordBytes({ createRevision, version, lease, value }: Omit<mvcc
   head.lease = lease;
   const length = head.write();
   const record = Buffer.allocUnsafe(length + value.length);
-  head.bytes.copy(record, 0, 0, length);
+  copyRange(head.bytes, 0, length, record, 0);
   record.set(value, length);
   return record;
 }

@@ -15,6 +15,8 @@ import { scan } from './scan.ts';
 const BATCH_BYTES = 16 << 20;
 /** What a version takes in a batch besides its key: its revision, its offset and two slots. */
 const BYTES_PER_VERSION = 20;
+/** The caller of a `Check` counts each pause as one key, so pause after a few versions and not after a whole step. */
+const PAUSE_COST = 32;
 
 type Pauses<T> = Generator<undefined, T, undefined>;
 
@@ -52,7 +54,7 @@ export function* findIntactChanges(
 
 /** Yields the same batch each time it is full, and undefined where the caller may pause. */
 function* batchesOf(versions: VersionIterator, oldest: number, batchBytes: number): Generator<Batch | undefined, void, undefined> {
-  const [batch, work] = [new Batch(), new StepWork()];
+  const [batch, work] = [new Batch(), new StepWork(PAUSE_COST)];
   /** The previous version, if it is a delete. The versions of a key come newest first. */
   let deleted: { readonly key: Uint8Array; readonly version: number } | undefined;
   for (let has = versions.advance(); ; has = versions.advance()) {
@@ -105,7 +107,7 @@ class Batch {
   *index(): Pauses<this> {
     const size = 2 * this.#revisions.length;
     const slots = (this.#slots = this.#slots.length === size ? this.#slots.fill(0) : new Uint32Array(size));
-    const work = new StepWork();
+    const work = new StepWork(PAUSE_COST);
     for (let i = 0; i < this.#count; i++) {
       let slot = mix(hashKey(this.#keys, this.#offset(i), this.#offset(i + 1)), this.#revisions[i] as number) & (size - 1);
       while (slots[slot] !== 0) slot = (slot + 1) & (size - 1);

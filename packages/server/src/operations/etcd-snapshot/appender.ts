@@ -2,6 +2,7 @@
 //
 // Every chunk is synced, because a backlog of dirty pages would slow down the next sync of the Raft log. Nothing depends
 // on the file being durable, so the caller fills the next chunk while that sync runs.
+import { copyRange } from '@distrokv/base';
 import type { File } from '@distrokv/env';
 
 const CHUNK_BYTES = 1 << 20;
@@ -20,10 +21,21 @@ export class Appender {
 
   /** Appends `length` bytes, and returns them for the caller to fill before its next call. They are not zeroed. */
   reserve(length: number): Buffer {
+    const start = this.#grow(length);
+    return this.#buffer.subarray(start, this.#length);
+  }
+
+  /** Appends `bytes[start, end)`. */
+  append(bytes: Uint8Array, start: number, end: number): void {
+    const at = this.#grow(end - start);
+    copyRange(bytes, start, end, this.#buffer, at);
+  }
+
+  #grow(length: number): number {
     const start = this.#length;
     this.#length += length;
     if (this.#length > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer.subarray(0, start)], this.#length + SLACK_BYTES);
-    return this.#buffer.subarray(start, this.#length);
+    return start;
   }
 
   /** If a chunk is full, writes it and returns a promise that the caller must await. It can reject with `FsError`. */

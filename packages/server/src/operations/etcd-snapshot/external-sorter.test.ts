@@ -34,6 +34,21 @@ test('rows are sorted by key or number for any number of runs, and no file is le
   }
 });
 
+test('keys are sorted whatever prefixes they share, and however many versions they have', async () => {
+  const random = seededRandom(1);
+  const sorter = new ExternalSorter({ env: createMemoryEnv({ seed: 1 }), path: '/rows', by: 'keys' });
+  const parts = ['', '\0', 'users/', 'users/0000', 'x'.repeat(40)];
+  const keyOf = (depth: number): string =>
+    random.chance(0.1) || depth === 12 ? '' : parts[random.chance(0.8) ? 2 : random.below(5)] + keyOf(depth + 1);
+  const rows = Array.from({ length: 5000 }, (_, i) => ({ key: Buffer.from(keyOf(0)), order: -i }));
+  for (const { key, order } of rows) await sorter.add(key, order, key);
+  rows.sort((a, b) => Buffer.compare(a.key, b.key) || a.order - b.order);
+  assert.deepEqual(
+    Array.from(sorter.sorted(), ({ order }) => order),
+    rows.map(({ order }) => order),
+  );
+});
+
 test('runs waiting in the merge queue do not read their large values', async () => {
   const env = createMemoryEnv({ seed: 1 });
   let readBytes = 0;

@@ -1,7 +1,7 @@
 // A stable external merge sort, for more rows than fit in memory. Rows accumulate in a buffer. Each full buffer is
 // sorted and spilled to a temporary file as a run, and the runs are merged as they are read back. No file is created if
 // all rows fit in one run.
-import { assert, compareRanges, partitionPoint } from '@distrokv/base';
+import { assert, commonPrefix, compareRanges, partitionPoint } from '@distrokv/base';
 import type { Env, File } from '@distrokv/env';
 import { removeGradually } from '../../common/files.ts';
 import { Appender } from './appender.ts';
@@ -117,7 +117,9 @@ export class ExternalSorter {
   }
 
   #sortedRows(): Uint32Array {
-    return (this.#options.by === 'keys' ? sortByKeys : sortByNumbers)(this.#bytes, this.#rows);
+    const rows = new Uint32Array(this.#rows);
+    (this.#options.by === 'keys' ? sortByKeys : sortByNumbers)(this.#bytes, rows);
+    return rows;
   }
 
   async #spill(): Promise<void> {
@@ -128,7 +130,7 @@ export class ExternalSorter {
     const appender = new Appender(file);
     for (const row of this.#sortedRows()) {
       const end = row + HEADER_BYTES + this.#bytes.readUInt32LE(row) + this.#bytes.readUInt32LE(row + 4);
-      this.#bytes.copy(appender.reserve(end - row), 0, row, end);
+      appender.append(this.#bytes, row, end);
       const wait = appender.flushIfFull();
       if (wait !== undefined) await wait;
     }
@@ -145,19 +147,25 @@ export class ExternalSorter {
 const INDEX_RANGE = 2 ** 21;
 /** The range of the prefix in a packed sort key. Prefix and index together fill the 53 bits of a double. */
 const PREFIX_RANGE = 2 ** 32;
+/** Fewer rows are sorted faster with a comparator. The depth bounds the work for keys that differ in many places. */
+const MIN_PREFIX_ROWS = 16;
+const MAX_PREFIX_DEPTH = 8;
 
 // Sorting a typed array of numbers is several times faster than sorting rows with a comparator. Each row is therefore
 // reduced to a numeric prefix, packed together with its index in the run. The comparator runs only for rows with equal
 // prefixes.
 
-function sortByKeys(bytes: Buffer, rows: readonly number[]): Uint32Array {
+/** Sorts by the next four bytes in which the keys differ, and sorts the rows that tie in the same way. */
+function sortByKeys(bytes: Buffer, rows: Uint32Array, depth = 0): void {
+  const compare = (a: number, b: number): number => compareRows(bytes, a, b);
+  if (rows.length < MIN_PREFIX_ROWS || depth === MAX_PREFIX_DEPTH) return void rows.sort(compare);
   const shared = commonPrefixLength(bytes, rows);
   const numbers = new Float64Array(rows.length);
   for (let i = 0; i < numbers.length; i++) numbers[i] = keyPrefixOf(bytes, rows[i] as number, shared);
-  return sortBy(numbers, rows, (a, b) => compareRows(bytes, a, b));
+  sortBy(numbers, rows, (ties) => (ties.length === rows.length ? void ties.sort(compare) : sortByKeys(bytes, ties, depth + 1)));
 }
 
-function sortByNumbers(bytes: Buffer, rows: readonly number[]): Uint32Array {
+function sortByNumbers(bytes: Buffer, rows: Uint32Array): void {
   const numbers = new Float64Array(rows.length);
   let [min, max] = [Infinity, -Infinity];
   for (let i = 0; i < numbers.length; i++) {
@@ -169,41 +177,36 @@ function sortByNumbers(bytes: Buffer, rows: readonly number[]): Uint32Array {
   // If the values span more than `PREFIX_RANGE`, neighboring values share a prefix.
   const width = Math.ceil((max - min + 1) / PREFIX_RANGE);
   for (let i = 0; i < numbers.length; i++) numbers[i] = Math.floor(((numbers[i] as number) - min) / width);
-  return sortBy(numbers, rows, width === 1 ? undefined : (a, b) => orderOf(bytes, a) - orderOf(bytes, b));
+  sortBy(numbers, rows, width === 1 ? undefined : (ties) => void ties.sort((a, b) => orderOf(bytes, a) - orderOf(bytes, b)));
 }
 
 /**
- * Returns the row offsets in sorted order. `numbers` holds prefixes below `PREFIX_RANGE` and is overwritten. `compare`
- * breaks ties, and may be omitted if equal prefixes imply equal rows.
+ * Sorts the row offsets in place. `numbers` holds their prefixes, below `PREFIX_RANGE`, and is overwritten. `sortTies` gets
+ * each range of rows with equal prefixes, and may be omitted if those imply equal rows.
  */
-function sortBy(numbers: Float64Array, rows: readonly number[], compare?: (a: number, b: number) => number): Uint32Array {
+function sortBy(numbers: Float64Array, rows: Uint32Array, sortTies?: (ties: Uint32Array) => void): void {
   for (let i = 0; i < numbers.length; i++) numbers[i] = (numbers[i] as number) * INDEX_RANGE + i;
   numbers.sort();
-  const sorted = new Uint32Array(numbers.length);
+  const unsorted = rows.slice();
   let [start, last] = [0, -1];
-  for (let i = 0; i < sorted.length; i++) {
+  for (let i = 0; i < rows.length; i++) {
     const packed = numbers[i] as number;
     const number = Math.floor(packed / INDEX_RANGE);
-    sorted[i] = rows[packed - number * INDEX_RANGE] as number;
+    rows[i] = unsorted[packed - number * INDEX_RANGE] as number;
     if (number === last) continue;
-    if (i - start > 1) sortTies(sorted, start, i, compare);
+    if (i - start > 1) sortTies?.(rows.subarray(start, i));
     [start, last] = [i, number];
   }
-  sortTies(sorted, start, sorted.length, compare);
-  return sorted;
-}
-
-function sortTies(rows: Uint32Array, start: number, end: number, compare?: (a: number, b: number) => number): void {
-  if (compare !== undefined) rows.subarray(start, end).sort(compare);
+  if (rows.length - start > 1) sortTies?.(rows.subarray(start));
 }
 
 /** Returns the length of the prefix that all keys have in common. */
-function commonPrefixLength(bytes: Buffer, rows: readonly number[]): number {
-  const [first = 0] = rows;
-  let shared = rows.length === 0 ? 0 : bytes.readUInt32LE(first);
-  for (const row of rows) {
-    shared = Math.min(shared, bytes.readUInt32LE(row));
-    for (let i = 0; i < shared; i++) if (bytes[first + HEADER_BYTES + i] !== bytes[row + HEADER_BYTES + i]) shared = i;
+function commonPrefixLength(bytes: Buffer, rows: Uint32Array): number {
+  const first = rows[0] as number;
+  let shared = bytes.readUInt32LE(first);
+  for (let i = 1; i < rows.length && shared > 0; i++) {
+    const [a, b] = [first + HEADER_BYTES, (rows[i] as number) + HEADER_BYTES];
+    shared = commonPrefix(bytes, a, a + shared, bytes, b, b + bytes.readUInt32LE(b - HEADER_BYTES));
   }
   return shared;
 }
@@ -342,7 +345,8 @@ class Run {
 }
 
 function compareByKeys(a: Run, b: Run): number {
-  return Buffer.compare(a.row.key, b.row.key) || compareByNumbers(a, b);
+  const [x, y] = [a.row.key, b.row.key];
+  return compareRanges(x, 0, x.length, y, 0, y.length) || compareByNumbers(a, b);
 }
 
 function compareByNumbers(a: Run, b: Run): number {
@@ -352,5 +356,6 @@ function compareByNumbers(a: Run, b: Run): number {
 /** Inserts a run into the queue, which is sorted with the smallest row last. */
 function enqueue(queue: Run[], run: Run, compare: typeof compareByKeys): void {
   const index = partitionPoint(queue, (other) => compare(run, other) <= 0);
-  queue.splice(index, 0, run);
+  for (let i = queue.length; i > index; i--) queue[i] = queue[i - 1] as Run;
+  queue[index] = run;
 }

@@ -212,7 +212,7 @@ export class SnapshotContents {
       this.#fail(
         `the key put at revision ${row.revision} has inconsistent metadata (mod revision ${kv.modRevision}, version ${kv.version})`,
       );
-    return { ...row, kv };
+    return { revision: row.revision, subRevision: row.subRevision, isDeletion: row.isDeletion, kv };
   }
 
   #bucket(name: BucketName): Bucket | undefined {

@@ -1,14 +1,16 @@
 // Restores an etcd snapshot into the data directory of a new member, like `etcdutl snapshot restore`.
-import { StoreLoader, netChanges } from '@distrokv/mvcc';
+import { EMPTY } from '@distrokv/base';
+import type { VersionedEntry } from '@distrokv/lsm';
+import { StoreLoader, netChanges, recordBytes } from '@distrokv/mvcc';
 import { dataPath } from '../../common/data-files.ts';
+import { removeTree } from '../../common/files.ts';
 import { raiseOf, restoredTimeline } from '../../data-dir/new-history.ts';
-import { SSTableBuilder } from './sstable-builder.ts';
+import { ExternalSorter } from './external-sorter.ts';
 import { type InitialClusterState, type NewMemberOptions, type Restored, createMemberDirectory } from '../../data-dir/new-member.ts';
 import { openOfflineEngine } from '../../data-dir/offline-engine.ts';
 import { type SnapshotContents, EtcdSnapshotReader, type OnProgress } from './reader.ts';
 
 const LEAVES_PER_STEP = 64;
-const ROWS_PER_STEP = 4096;
 /** The approximate fraction of the total time at which each phase ends, for progress reports. */
 const phaseEnds = { hash: 0.1, read: 0.5, sort: 0.8 } as const;
 
@@ -89,40 +91,48 @@ async function populateStore(
 ): Promise<number> {
   const { scheduledCompaction, finishedCompaction } = contents.meta();
   const compacted = Math.max(scheduledCompaction, finishedCompaction);
-  const tables = await SSTableBuilder.create(env, scratch);
+  await env.fs.makeDirectory(scratch);
+  const sorter = new ExternalSorter({ env, path: `${scratch}/rows`, by: 'keys' });
   const engine = await openOfflineEngine(env, directory);
   try {
     const loader = new StoreLoader(engine);
     const state = contents.state();
     loader.import({ ...state, keepsAllLeases, skips: state.skips.filter(({ to }) => to > compacted) });
     let revision = Math.max(1, compacted, state.skips.at(-1)?.to ?? 0);
-    let leaves = 0;
+    let [leaves, rows] = [0, 0];
     for (const changes of contents.revisions()) {
       if (changes === undefined) {
-        if (++leaves % LEAVES_PER_STEP === 0) await onProgress(interpolate(phaseEnds.hash, phaseEnds.read, contents.bolt.fractionRead));
+        if (++leaves % LEAVES_PER_STEP !== 0) continue;
+        await loader.commit();
+        await onProgress(interpolate(phaseEnds.hash, phaseEnds.read, contents.bolt.fractionRead));
         continue;
       }
-      revision = Math.max(revision, changes[0].revision);
-      for (const [subRevision, row] of netChanges(changes).entries()) {
-        const wait = row.revision >= compacted ? loader.change(row.revision, subRevision, row.kv.key) : undefined;
-        if (wait !== undefined) await wait;
-        const sorting = tables.add(row);
-        if (sorting !== undefined) await sorting;
+      const at = changes[0].revision;
+      revision = Math.max(revision, at);
+      let subRevision = 0;
+      for (const { isDeletion, kv } of netChanges(changes)) {
+        rows++;
+        if (at >= compacted) loader.change(at, subRevision++, kv.key);
+        // Negating the revision sorts the newest version of a key first.
+        const spilling = sorter.add(kv.key, -at, isDeletion ? EMPTY : recordBytes(kv));
+        if (spilling !== undefined) await spilling;
       }
     }
-    let rows = 0;
-    const onRow = (fraction: number): Promise<void> | undefined =>
-      ++rows % ROWS_PER_STEP === 0 ? onProgress(interpolate(phaseEnds.read, phaseEnds.sort, fraction)) : undefined;
-    const files = await tables.write(loader, onRow);
-    await loader.commit();
-    if (files.length > 0) await engine.ingest(engine.keyspace('kv'), files);
+    if (rows > 0) await loader.ingest(versionsOf(sorter), (done) => onProgress(interpolate(phaseEnds.read, phaseEnds.sort, done / rows)));
+    await sorter.close();
     const timeline = restoredTimeline({ origin: 'snapshot-restore' }, revision, raiseOf(revisions));
     await loader.finish({ ...initialState, ...timeline, revision, compactRevision: compacted });
     return revision;
   } finally {
     await engine.close();
-    await tables.close();
+    await sorter.close();
+    await removeTree(env.fs, scratch);
   }
+}
+
+/** The rows arrive in revision order, and the storage engine needs key order. */
+function* versionsOf(sorter: ExternalSorter): Generator<VersionedEntry, void, undefined> {
+  for (const { key, order, value } of sorter.sorted()) yield { key, version: -order, value: value.length === 0 ? undefined : value };
 }
 
 function interpolate(from: number, to: number, fraction: number): number {
