@@ -13,18 +13,25 @@ import { describeMachines, describeRuns } from './report/runs.mjs';
 const PAGES = ['README.md', 'docs/performance.md', 'bench/results/README.md'];
 const CHARTS = {
   fleet: {
+    block: 'fleet',
     file: 'docs/pictures/fleet.svg',
     image: '![The slowest request of DistroKV and of etcd over time, through each incident](../../docs/pictures/fleet.svg)',
     render: renderChart,
   },
   'control-plane': {
+    block: 'control-plane-overview',
     file: 'docs/pictures/ready-pods.svg',
     image: "![Ready pods over time on DistroKV and on etcd, while a follower's disk hangs](pictures/ready-pods.svg)",
     render: renderReadyPods,
   },
 };
-/** The blocks that draw on several benchmarks. */
-const SUMMARIES = { 'application-headline': applicationHeadline, 'etcd-headline': etcdHeadline, machines };
+/** The blocks that draw on several benchmarks, or on a part of one. */
+const SUMMARIES = {
+  'application-headline': applicationHeadline,
+  'etcd-headline': etcdHeadline,
+  'control-plane-overview': () => firstTableOf('control-plane'),
+  machines,
+};
 const BLOCK = /^<!-- begin: results of (\S+) -->\n[^]*?^<!-- end: results of \1 -->$/gm;
 
 export const description = `Measures nothing. It fills each block between "<!-- begin: results of NAME -->" and "<!-- end: results of NAME -->" in
@@ -54,7 +61,7 @@ export async function run({ check }) {
 async function fillBlocks(page, files) {
   const contents = {};
   for (const [, name] of page.matchAll(BLOCK)) contents[name] = await (SUMMARIES[name] ?? tablesOf)(name);
-  for (const [name, { file, image }] of Object.entries(CHARTS)) if (files[file] !== undefined) contents[name]?.splice(1, 0, image);
+  for (const { block, file, image } of Object.values(CHARTS)) if (files[file] !== undefined) contents[block]?.splice(1, 0, image);
   return page.replace(BLOCK, (_, name) => {
     const paragraphs = contents[name].map((paragraph) => `\n${paragraph}\n`).join('');
     return `<!-- begin: results of ${name} -->\n${paragraphs && `${paragraphs}\n`}<!-- end: results of ${name} -->`;
@@ -68,6 +75,11 @@ async function tablesOf(name) {
   const benchmark = await import(`./${name}.mjs`);
   const { format, summarize = format } = benchmark;
   return [describeRuns(rows, benchmark), summarize(roundsByRow(rows))];
+}
+
+async function firstTableOf(name) {
+  const [caption, tables] = await tablesOf(name);
+  return caption === undefined ? [] : [caption, tables.split('\n\n')[0]];
 }
 
 function machines() {

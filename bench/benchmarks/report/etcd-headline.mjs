@@ -14,8 +14,8 @@ import { describeBuilds, listOf, wrap } from './runs.mjs';
 const LOADS = {
   'control-plane': ['Real Kubernetes', 'docs/performance.md#a-real-kubernetes-control-plane'],
   memory: ['A light generated load', 'bench/results/README.md#memory-under-a-light-load'],
-  'large-fleet': ['Generated load on 1.5 GB', 'docs/performance.md#with-15-gb-of-pods'],
-  restart: ['Generated load on 100 MB', 'docs/performance.md#restarting-after-a-crash'],
+  'large-fleet': ['Generated load on 1.5 GB', 'docs/performance.md#a-generated-kubernetes-load'],
+  restart: ['Generated load on 100 MB', 'bench/results/README.md#restarting-after-a-crash'],
 };
 
 /** @type {(metric: string) => (rounds: Rounds) => string[]} */
