@@ -49,7 +49,7 @@ test('a snapshot round trip from DistroKV to etcd and back loses and changes not
   const snapshot = join(ours.directory, 'copy.db');
   assert.match(
     await distrokv('snapshot', 'save', snapshot, '--endpoints', endpoint),
-    /^Snapshot saved at .*copy\.db\nServer version 3\.\d+\.0\n$/,
+    /^Snapshot saved at .*copy\.db\nSnapshot format of etcd 3\.\d+\.0\n$/,
   );
   const [hash, revision] = (await distrokv('snapshot', 'status', snapshot)).split(', ');
   const status = (await etcdSnapshot('status', snapshot)).trim().split(', ');

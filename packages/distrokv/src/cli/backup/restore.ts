@@ -19,7 +19,7 @@ import type { Host } from '../host.ts';
 import { goQuote } from '../output/escape.ts';
 import { formatSize } from '../output/format.ts';
 import { withProgress } from '../snapshot/progress.ts';
-import { type NewMember, type RestoreFlags, newMember, openAdvice } from '../snapshot/restore.ts';
+import { type NewMember, type RestoreFlags, newMember, soleMemberAdvice } from '../snapshot/restore.ts';
 import { follow } from './follow.ts';
 import {
   type PointFlags,
@@ -128,10 +128,10 @@ export function reportRestored(host: Host, { target: { member }, restored, isJso
     `from timeline ${timeline} at ${describePoint(point)}`,
     ...losses,
     others.length === 0
-      ? 'start this member with the same --name and --data-dir; it forms a single-member cluster'
+      ? soleMemberAdvice(member)
       : `start this member with the same --name and --data-dir; then start ${others.join(' and ')} on empty data directories with --initial-cluster-state existing, unless you restore the same state there too`,
   ];
-  host.stdout.write(`${lines.join('\n')}\n${openAdvice(member)}`);
+  host.stdout.write(`${lines.join('\n')}\n`);
 }
 
 async function describePlan(host: Host, source: Source, { cluster, copy, pieces, end, moment, shortfall }: RestorePlan): Promise<void> {

@@ -40,9 +40,11 @@ export function newMember(flags: RestoreFlags): NewMember {
   return { member, bumpRevision, marksCompacted };
 }
 
-/** Returns a line for the owner of an embedded store, who has no member to start. It is empty if `open` would not fit. */
-export function openAdvice({ name, initialCluster }: NewMember['member']): string {
-  return initialCluster.length === 1 && name === serverDefaults.name ? 'for an embedded store, pass the directory to open()\n' : '';
+/** Says how to use a restored directory without peers. One with the default name may be an embedded store, which has no member to start. */
+export function soleMemberAdvice({ name }: NewMember['member']): string {
+  return name === serverDefaults.name
+    ? 'pass the directory to open(), or to "distrokv server" as --data-dir'
+    : 'start this member with the same --name and --data-dir; it forms a single-member cluster';
 }
 
 export async function runRestore(host: Host, path: string, flags: RestoreFlags): Promise<void> {
@@ -54,8 +56,9 @@ export async function runRestore(host: Host, path: string, flags: RestoreFlags):
     restoreEtcdSnapshot({ env, path, ...target, skipHashCheck: flags.skipHashCheck === true, onProgress }),
   );
   const others = initialCluster.filter((other) => other.name !== name).map((other) => other.name);
-  const next = others.length === 0 ? '' : `restore the same file for ${others.join(' and ')} before starting them; `;
-  host.stdout.write(
-    `restored revision ${revision} to ${dataDirectory}\n${next}start this member with the same --name and --data-dir\n${openAdvice(member)}`,
-  );
+  const next =
+    others.length === 0
+      ? soleMemberAdvice(member)
+      : `restore the same file for ${others.join(' and ')} before starting them; start this member with the same --name and --data-dir`;
+  host.stdout.write(`restored revision ${revision} to ${dataDirectory}\n${next}\n`);
 }

@@ -29,7 +29,7 @@ export async function runSave(host: Host, globals: Globals, path: string): Promi
     });
     await writeSnapshotFile(fs, path, `${path}.part`, chunks()).finally(() => silence.cancel());
   });
-  host.stdout.write(`Snapshot saved at ${path}\n${version === '' ? '' : `Server version ${version}\n`}`);
+  host.stdout.write(`Snapshot saved at ${path}\n${version === '' ? '' : `Snapshot format of etcd ${version}\n`}`);
 }
 
 async function isDirectory(fs: FileSystem, path: string): Promise<boolean> {
