@@ -13,7 +13,8 @@ import { RealEtcd } from '../support/etcd.ts';
 import { Containers } from '../support/kubernetes/containers.ts';
 import { ControlPlane } from '../support/kubernetes/control-plane.ts';
 import type { KubernetesObject } from '../support/kubernetes/objects.ts';
-import { GuidedMigration, guide } from '../support/migration.ts';
+import { readPage } from '../support/manual.ts';
+import { GuidedMigration } from '../support/migration.ts';
 import { unless, unlessEtcd } from '../support/programs.ts';
 import { HANG_MS, waitUntil } from '../support/wait.ts';
 
@@ -114,7 +115,7 @@ test(
   },
 );
 
-test("the guide's config file for kubeadm starts a member that sends progress to idle watches", { timeout: HANG_MS }, async (t) => {
+test('the documented config file for kubeadm starts a member that sends progress to idle watches', { timeout: HANG_MS }, async (t) => {
   const [authority, pki, [clientPort, peerPort, metricsPort]] = [await createAuthority('etcd'), temporaryDirectory(), await freePorts(3)];
   const { cert, key } = await authority.issue('node');
   const files = { 'ca.crt': authority.cert, 'server.crt': cert, 'server.key': key, 'peer.crt': cert, 'peer.key': key };
@@ -131,7 +132,7 @@ test("the guide's config file for kubeadm starts a member that sends progress to
     $pki: pki,
     '/var/lib/distrokv': `${pki}/data`,
   };
-  const [, template = ''] = /distrokv\.yml <<END\n([^]*?) *END\n/.exec(guide) ?? [];
+  const [, template = ''] = /distrokv\.yml <<END\n([^]*?) *END\n/.exec(readPage('../deploy/systemd/kubeadm')) ?? [];
   const config = Object.entries(replacements).reduce((text, [from, to]) => text.replaceAll(from, to), template);
   fs.writeFileSync(`${pki}/config.yml`, config.replaceAll(/^ {3}/gm, ''));
   const server = new Distrokv(['server', `--config-file=${pki}/config.yml`]);

@@ -11,7 +11,7 @@ import { packCommand } from '../support/package.ts';
 import { isSoak } from '../support/tier.ts';
 import { waitUntil } from '../support/wait.ts';
 
-const BACKUP = 'backup-and-restore';
+const BACKUP = '../guides/backups';
 const MACHINES = isSoak ? [1, 2, 3] : [1];
 
 const read = (file: string): string => fs.readFileSync(path.join(repository, file), 'utf8');
@@ -83,15 +83,15 @@ test('an operator installs, secures, backs up and restores a cluster as the manu
   await packCommand(machines.shared);
   await onEach((i) => asRoot(i, blocks('deploy', 'Install', 'sh root')[0]));
 
-  await asRoot(1, `${blocks(BACKUP, 'Turn backups on', 'sh root')[0]}cp -p /etc/distrokv/backup.key .`);
+  await asRoot(1, `${blocks(BACKUP, 'Back up a cluster', 'sh root')[0]}cp -p /etc/distrokv/backup.key .`);
   await assert.rejects(machines.run(1, 'daemon', 'cat /etc/distrokv/backup.key'), /Permission denied/);
-  const [backupSettings] = blocks(BACKUP, 'Turn backups on', 'yaml');
-  const config = `${blocks('deploy', 'systemd', 'yaml')[0]}${backupSettings}`;
+  const [backupSettings] = blocks(BACKUP, 'Back up a cluster', 'yaml');
+  const config = `${blocks('deploy', 'Run without TLS', 'yaml')[0]}${backupSettings}`;
   await onEach((i) => asRoot(i, `cp -p backup.key /etc/distrokv/\ncat >/etc/distrokv.yml <<END\n${forMachine(i, config)}END`));
   const setting = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(read('deploy/systemd/distrokv.service'))?.[1] ?? '';
   const user = setting('User');
   const members = await onEach((i) => serving(machines.start(i, user, setting('ExecStart'))));
-  await eventually(() => machines.run(1, 'daemon', blocks('deploy', 'Bootstrap the cluster')[1] ?? ''), /\| true +\|/);
+  await eventually(() => machines.run(1, 'daemon', blocks('deploy', 'Run without TLS')[0] ?? ''), /\| true +\|/);
   await eventually(() => machines.run(1, user, 'ls /backups/*/head /backups/*/copy/*/files'), /head/);
   await Promise.all(members.map((member) => member.kill()));
 
@@ -120,5 +120,5 @@ test('an operator installs, secures, backs up and restores a cluster as the manu
   assert.match(await cluster.run(blocks(BACKUP, 'Check a backup')[0]), /has the same hash/);
 
   await cluster.restore('Restore from a continuous backup', 'later');
-  await cluster.restore('Restore from a snapshot', 'hello', blocks(BACKUP, 'Restore from a snapshot', 'sh root')[0]);
+  await cluster.restore('Restore from a snapshot', 'hello', 'chown distrokv /var/tmp/snapshot.db');
 });

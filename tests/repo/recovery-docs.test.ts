@@ -7,6 +7,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { STEADY_LEADER, repository } from '../support/cluster.ts';
+import * as handStarted from '../support/hand-started.ts';
 import { Machines } from '../support/machines.ts';
 import { type Command, blocksOf, commandsOf, commandsOfPage } from '../support/manual.ts';
 import { MINIO_SETTINGS, minioVariables } from '../support/minio.ts';
@@ -15,22 +16,21 @@ import { packCommand } from '../support/package.ts';
 import { unless } from '../support/programs.ts';
 import { waitUntil } from '../support/wait.ts';
 
-const [BACKUP, S3, RECOVERY, WARM_STANDBY] = ['backup-and-restore', 'backup-s3', 'disaster-recovery', 'warm-standby'];
-const DETAILS = '../reference/backups';
+const [BACKUP, DETAILS, RECOVERY, WARM_STANDBY] = ['../guides/backups', '../reference/backups', 'disaster-recovery', 'warm-standby'];
 
 /** These restore the cluster with TLS, which deployment-docs.test.ts sets up and restores. */
 const runWithTls = [
   ['Restore a cluster', 'sh root'],
-  ['Restore from a snapshot', 'sh root'],
   ['Restore from a snapshot', 'sh'],
   ['Restore from a continuous backup', 'sh'],
 ]
   .flatMap(([heading = '', language]) => blocksOf(`operations/${BACKUP}`, heading, language))
   .flatMap(commandsOf);
 
-const documented = ['upgrades', 'sizing', BACKUP, S3, RECOVERY, WARM_STANDBY, DETAILS]
+/** sdk/embedded-backups.test.ts runs the commands that start with npx. */
+const documented = ['upgrades', 'sizing', BACKUP, RECOVERY, WARM_STANDBY, DETAILS]
   .flatMap((page) => commandsOfPage(`operations/${page}`))
-  .filter(({ text }) => !runWithTls.includes(text));
+  .filter(({ text }) => !runWithTls.includes(text) && !text.startsWith('npx '));
 
 /** These machines have neither systemd nor Kubernetes. cluster/helm.test.ts takes the last command from the page. */
 const NOT_RUN = [
@@ -129,9 +129,9 @@ async function waitForBackup(operator: Operator): Promise<string> {
 }
 
 async function turnBackupsOn(operator: Operator): Promise<void> {
-  await operator.run(`${block(BACKUP, 'Turn backups on', 0, 'sh root')}\ncp -p /etc/distrokv/backup.key .`, { user: 'root' });
+  await operator.run(`${block(BACKUP, 'Back up a cluster', 0, 'sh root')}\ncp -p /etc/distrokv/backup.key .`, { user: 'root' });
   for (const machine of [2, 3, STANDBY]) await operator.run('cp -p backup.key /etc/distrokv/', { machine, user: 'root' });
-  for (const index of [0, 1]) await operator.run(block(DETAILS, 'Back up members that are started by hand', index));
+  await operator.run(handStarted.VARIABLES + handStarted.START);
   await waitForBackup(operator);
 }
 
@@ -162,9 +162,9 @@ async function restoreCluster(operator: Operator, goodTime: string): Promise<voi
   await operator.kill(...MEMBERS);
 
   const newDirectory = (machine = 1): Promise<string> =>
-    operator.run(`rm -rf ${NEW_DATA}\n${block(DETAILS, 'Restore on only one machine', 0, 'sh root')}`, { machine, user: 'root' });
+    operator.run(`rm -rf ${NEW_DATA}\n${handStarted.CREATE_NEW_DIRECTORY}`, { machine, user: 'root' });
 
-  const restore = block(DETAILS, 'Restore on only one machine');
+  const restore = handStarted.RESTORE_FIRST;
   const restoreWith = async (flags: string, revision: number): Promise<string> => {
     await newDirectory();
     assert.match(await operator.run(`${restore} ${flags} --dry-run`), /^would restore /m);
@@ -180,7 +180,7 @@ async function restoreCluster(operator: Operator, goodTime: string): Promise<voi
 
   for (const machine of MEMBERS) await newDirectory(machine);
   assert.match(await operator.run(restore), /start n2 and n3 on empty data directories with --initial-cluster-state existing/);
-  await operator.run(block(DETAILS, 'Restore on only one machine', 1));
+  await operator.run(handStarted.START_RESTORED);
   for (const machine of MEMBERS) {
     const { revision, kvs } = await contentsOf(operator, machine);
     assert.deepEqual([kvs, revision > before.revision], [before.kvs, true]);
@@ -209,7 +209,7 @@ async function failOverToStandby(operator: Operator): Promise<void> {
 /** A timeline counts as active for a minute after its last write. */
 async function pruneEndedTimeline(operator: Operator): Promise<void> {
   const [ended, current] = await listTimelines(operator);
-  const prune = block(DETAILS, 'Timelines').replace(' ID ', ` ${ended?.timeline} `);
+  const prune = `distrokv backup prune /backups --timeline ${ended?.timeline} --all`;
   await waitUntil('the timeline is no longer active', () => operator.run(prune).then(() => true), { retryOn: /still active/ });
   assert.deepEqual(
     (await listTimelines(operator)).map(({ timeline }) => timeline),
@@ -321,7 +321,7 @@ async function backUpToS3(operator: Operator, machines: Machines): Promise<void>
     'printf "n1=http://10.0.0.1:2380\\nbootstrap: true\\n" > /tmp/members\n(umask 077 && openssl rand -hex 32 > /tmp/secret)';
   await operator.run(`find ${DATA} -mindepth 1 -delete\n${membership}`);
   const flags = `${identity(1)} --members-file /tmp/members --peer-secret-file /tmp/secret --backup-every 24h --backup-keep 168h`;
-  const serve = block(S3, 'Backups in S3').replace('…', flags);
+  const serve = block(BACKUP, 'Back up to S3').replace('…', flags);
   await operator.run(serve);
   await operator.run('distrokv put app/config shipped');
   const status = 'sleep 2; distrokv backup get s3://my-backups/production app/config';

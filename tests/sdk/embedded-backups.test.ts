@@ -39,7 +39,9 @@ class Project {
     const args = command.split(' ').slice(2);
     const restored = join(this.path, args.at(-1) ?? '');
     fs.rmSync(restored, { recursive: true, force: true });
-    assert.match(await outputOf(new Distrokv([...args, ...flags], { cwd: this.path })), /pass the directory to open\(\)/);
+    const output = await outputOf(new Distrokv([...args, ...flags], { cwd: this.path }));
+    assert.match(output, /pass the directory to open\(\)/);
+    assert.doesNotMatch(output, /\bmember\b/);
     return restored;
   }
 }
@@ -298,7 +300,7 @@ test('after a snapshot is restored, the commands of the guide choose the new tim
   const newId = fs.readdirSync(backup.to).find((id) => id !== oldId) ?? '';
   await assert.rejects(project.restore(FROM_BACKUP), /several clusters: choose one(?![^]*members ,)/);
 
-  for (const command of blocksOf('guides/backups', 'Continue the backup after a restore').flatMap(commandsOf)) {
+  for (const command of blocksOf('reference/backups', 'Timelines').flatMap(commandsOf)) {
     const args = command.replace('OLD_ID', oldId).replace('NEW_ID', newId).split(' ').slice(2);
     await outputOf(new Distrokv(args, { cwd: project.path }));
   }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { Distrokv, freePorts, outputOf, repository, temporaryDirectory } from './cluster.ts';
 
-export const guide: string = fs.readFileSync(`${repository}/docs/guides/migrating-from-etcd.md`, 'utf8').replaceAll('\\\n', '');
+const guide = fs.readFileSync(`${repository}/docs/guides/migrating-from-etcd.md`, 'utf8').replaceAll('\\\n', '');
 const commands = [...guide.matchAll(/^ *distrokv (.*\$[A-Z].*?)(?: &&)?$/gm)].map(([, command = '']) => command);
 /** The text that identifies the command of each step. */
 const STEPS = {

@@ -1,5 +1,6 @@
 // The procedures of a control plane that has DistroKV as its external etcd.
 import assert from 'node:assert/strict';
+import { CREATE_NEW_DIRECTORY, RESTORE_FIRST, START_RESTORED } from '../../../tests/dist/support/hand-started.js';
 import { blocksOf } from '../../../tests/dist/support/manual.js';
 import { sleep, waitFor } from '../../lib/async.mjs';
 import { mustMatch } from '../../lib/match.mjs';
@@ -7,7 +8,7 @@ import { configure, manualConfig, runPhases, startControlPlane } from '../contro
 import { PATIENCE } from '../control-plane/machine.mjs';
 import { KUBE_PROXY, Workload } from '../control-plane/workload.mjs';
 import { createMachines, createNetwork, install } from './machines.mjs';
-import { BACKUPS, BACKUP_DETAILS, Members } from './members.mjs';
+import { BACKUPS, Members } from './members.mjs';
 import { verifier } from './verify.mjs';
 
 /** @import { ControlPlane } from '../control-plane/kubeadm.mjs' */
@@ -95,10 +96,9 @@ async function restore(members, plane) {
   await plane.machine.sh('mv /etc/kubernetes/manifests{,.stopped}');
   for (const pod of plane.components.toReversed()) await pod.process.stop();
   await Promise.all(members.machines.map((_, i) => members.stop(i)));
-  for (const machine of members.machines) await machine.sh(blocksOf(BACKUP_DETAILS, 'Restore on only one machine', 'sh root')[0]);
-  const [restoreCommand, servers] = blocksOf(BACKUP_DETAILS, 'Restore on only one machine');
-  await members.sh(`${restoreCommand.trim()} --at ${time}`);
-  await members.startAll(servers);
+  for (const machine of members.machines) await machine.sh(CREATE_NEW_DIRECTORY);
+  await members.sh(`${RESTORE_FIRST} --at ${time}`);
+  await members.startAll(START_RESTORED);
   await plane.machine.sh('mv /etc/kubernetes/manifests{.stopped,}');
   await plane.restart();
   const list = await plane.api.retry('GET', '/api/v1/namespaces');

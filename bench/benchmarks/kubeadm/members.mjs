@@ -1,12 +1,12 @@
 // Runs the commands of the manual's page on backups as the user distrokv, with mutual TLS added.
+import { START, VARIABLES } from '../../../tests/dist/support/hand-started.js';
 import { blocksOf, commandsOf } from '../../../tests/dist/support/manual.js';
 import { PKI } from '../control-plane/kubeadm.mjs';
 import { PATIENCE } from '../control-plane/machine.mjs';
 
 /** @import { Machine } from '../control-plane/machine.mjs' */
 
-export const BACKUPS = 'operations/backup-and-restore';
-export const BACKUP_DETAILS = 'reference/backups';
+export const BACKUPS = 'guides/backups';
 const AS_USER = ['setpriv', '--reuid=distrokv', '--regid=distrokv', '--clear-groups', 'bash', '-e'];
 const CLIENT_TLS = `--cacert ${PKI}/etcd/ca.crt --cert ${PKI}/apiserver-etcd-client.crt --key ${PKI}/apiserver-etcd-client.key`;
 /** @type {(prefix: string, name: string) => string} */
@@ -30,7 +30,7 @@ export class Members {
   /** Points a script at these machines' subnet, and at a backup target that they share. @param {string} script */
   #adapt(script) {
     const [{ name, address }] = this.machines;
-    return (blocksOf(BACKUP_DETAILS, 'Back up members that are started by hand')[0] + script)
+    return (VARIABLES + script)
       .replaceAll('http://', 'https://')
       .replaceAll('10.0.0.', address.slice(0, -1))
       .replaceAll('/backups', `/mnt/backups-${name}`);
@@ -50,10 +50,10 @@ export class Members {
   /** Starts a new cluster with continuous backups. */
   async bootstrap() {
     const key = '/etc/distrokv/backup.key';
-    await this.machines[0].sh(this.#adapt(`${blocksOf(BACKUPS, 'Turn backups on', 'sh root')[0]}cp -p ${key} /mnt`));
+    await this.machines[0].sh(this.#adapt(`${blocksOf(BACKUPS, 'Back up a cluster', 'sh root')[0]}cp -p ${key} /mnt`));
     for (const machine of this.machines)
       await machine.sh(`cp -p /mnt/backup.key ${key}; chown distrokv ${PKI}/{etcd/{server,peer},apiserver-etcd-client}.key`);
-    await this.startAll(blocksOf(BACKUP_DETAILS, 'Back up members that are started by hand')[1]);
+    await this.startAll(START);
   }
 
   /** @param {string} block Has the command of each member. */

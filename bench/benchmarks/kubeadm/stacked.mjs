@@ -19,7 +19,7 @@ export async function* run(job) {
   const verify = verifier(plane, await Workload.start(plane, job));
   for (const [i, machine] of machines.entries()) await installStandIns(machine, etcds[i].process.pid, job.directory);
 
-  const [prepare, copy, cutOver] = blocksOf('guides/migrating-from-etcd', 'A kubeadm control plane');
+  const [prepare, copy, cutOver] = blocksOf('../deploy/systemd/kubeadm', "Replacing kubeadm's etcd with a service");
   const row = await verify('Migrate from a stacked etcd', { isLive: true }, async () => {
     /** @param {import('../control-plane/machine.mjs').Machine} machine */
     async function startCopy(machine) {

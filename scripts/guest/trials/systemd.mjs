@@ -13,10 +13,10 @@ const install = () => manual('deploy', 'Install', 'sh root')[0].replace(/distrok
 /** @type {import('../trial.mjs').Steps} */
 export const steps = {
   async 'install the previous release'(guest) {
-    await guest.sh(`cd previous\n${install()}${manual('backup-and-restore', 'Turn backups on', 'sh root')[0]}`);
+    await guest.sh(`cd previous\n${install()}${manual('../guides/backups', 'Back up a cluster', 'sh root')[0]}`);
     await guest.write('/etc/systemd/system/distrokv.service', read('deploy/systemd/distrokv.service'));
     await guest.write('/etc/systemd/system/distrokv.service.d/wal.conf', '[Service]\nReadWritePaths=/srv/wal\n');
-    const settings = manual('deploy', 'systemd', 'yaml')[0].replace(/,n2=.*/, '');
+    const settings = manual('deploy', 'Run without TLS', 'yaml')[0].replace(/,n2=.*/, '');
     await guest.write(
       '/etc/distrokv.yml',
       `${settings}backup-to: /backups\nbackup-key-file: /etc/distrokv/backup.key\nwal-dir: /srv/wal\n`,
