@@ -63,6 +63,12 @@ export class Segment {
     return this.#runs.at(-1)?.end ?? 0;
   }
 
+  /** Returns about how many bytes hold the entries after `index`. */
+  bytesAfter(index: LogIndex): number {
+    if (index + 1 >= this.#nextIndex) return 0;
+    return this.byteLength - (this.#runs.findLast(({ first }) => first <= index + 1)?.offset ?? 0);
+  }
+
   /**
    * Indexes a batch of `count` entries that was written or recovered. It overwrites earlier entries from `first`
    * onward.

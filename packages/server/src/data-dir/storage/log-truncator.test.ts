@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom, utf8 } from '@distrokv/base';
+import type { File } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Members } from '../../test-support/members.ts';
 import { slowTest } from '../../test-support/tier.ts';
@@ -43,4 +44,47 @@ slowTest('100,000 small writes are flushed within ten seconds although the memta
   assert.equal(await flushedAfter(100_000), 2001);
   channel.close();
   await members.stop(server);
+});
+
+slowTest('the replay after a crash reads each block of the store about once', async () => {
+  const members = new Members(1);
+  members.world.machineNamed('a', { memtableBytes: 32 << 20, segmentBytes: 8 << 20 });
+  const start = () => members.waitFor(members.start('a', 'http://a:2380', 'a=http://a:2380', { memoryLimitBytes: 1 << 30 }));
+  const [keys, random] = [16_000, seededRandom(1)];
+  const putOf = (i: number): pb.RequestOp => ({
+    request: { case: 'requestPut', value: pb.PutRequest.create({ key: utf8(`k${(i * 7919) % keys}`), value: random.bytes(900) }) },
+  });
+  const writeAll = async (): Promise<void> => {
+    const channel = members.channel('a');
+    for (let done = 0; done < keys; done += 100) {
+      const success = Array.from({ length: 100 }, (_, i) => putOf(done + i));
+      await members.waitFor(channel.unary(pb.KV.methods.txn, pb.TxnRequest.create({ success })));
+    }
+    channel.close();
+  };
+  const first = await start();
+  await writeAll();
+  await members.stop(first);
+  const second = await start();
+  await writeAll();
+  const disk = members.diskAfterCrash('a');
+  await members.stop(second);
+  members.setDisk('a', disk);
+  let reads = 0;
+  const counted = (file: File): File => {
+    const readSync = file.readSync.bind(file);
+    if (file.path.endsWith('.sst')) file.readSync = (...args) => (reads++, readSync(...args));
+    return file;
+  };
+  const [open, openSync] = [disk.open.bind(disk), disk.openSync.bind(disk)];
+  disk.open = async (...args) => counted(await open(...args));
+  disk.openSync = (...args) => counted(openSync(...args));
+  const third = await start();
+  const channel = members.channel('a');
+  const { kvs } = await members.waitFor(channel.unary(pb.KV.methods.range, pb.RangeRequest.create({ key: utf8('k0') })));
+  assert.equal(kvs[0]?.version, 2);
+  // A block holds five of these values.
+  assert.ok(reads > keys / 10 && reads < keys / 4, `${reads} reads`);
+  channel.close();
+  await members.stop(third);
 });
