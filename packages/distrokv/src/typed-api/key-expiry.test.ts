@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { deferred, utf8 } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
 import { type Env, SimulatedTime, createMemoryEnv, silentLogger } from '@distrokv/env';
-import { type Pair, type Store, type TtlClock, storeOn } from '@distrokv/kv';
+import { type Pair, type Store, type TtlClock, storeOn, text } from '@distrokv/kv';
 import { type Method, browse, etcdserverpb as pb, keyspb, kvservice, v3electionpb } from '@distrokv/proto';
 import { OwnChannel, type OwnServer } from '@distrokv/server';
 import { Cluster } from '@distrokv/sim/cluster';
@@ -58,9 +58,16 @@ class World {
     return () => stall.resolve();
   }
 
-  /** Makes every sync of the embedded store take `delayMs`. */
-  slowDisk(delayMs: number): void {
-    this.#disk.fs.delayBy((kind) => (kind === 'sync' ? this.time.timers.sleep(delayMs) : undefined));
+  /** Makes every sync of a member take `delayMs`. */
+  slowDisk(delayMs: number, name = 'embedded'): void {
+    this.#cluster.machineNamed(name, SIZES).disk.fs.delayBy((kind) => (kind === 'sync' ? this.time.timers.sleep(delayMs) : undefined));
+  }
+
+  /** Returns a store that calls only the member `name`, whenever that is running. */
+  storeOf(name: string, running: ReadonlyMap<string, OwnServer>): Store {
+    const env = this.env();
+    const client = createClient({ endpoints: [name], env, channelTo: () => new OwnChannel(name, () => running.get(name)) });
+    return storeOn(client, { env, close: () => client.close() });
   }
 
   /** Opens the embedded store, runs `use`, and closes the store. With `crashes`, the power fails first. */
@@ -79,6 +86,11 @@ class World {
     if (survivor) this.#disk.mount(survivor);
     return result;
   }
+}
+
+async function setExpiring(world: World, kv: Store, folder: string, count: number, ttl: Date): Promise<void> {
+  const pairs = Array.from({ length: count }, (_, i): Pair<string, string> => [`${folder}/${i}`, '1']);
+  while (pairs.length > 0) await world.until(kv.setMany(pairs.splice(0, 4000), { ttl }));
 }
 
 const TTLS = [
@@ -275,8 +287,8 @@ slowTest('a mass expiry delays only the calls that could observe its keys', asyn
       browse: async () => (await call(browse.Browse.methods.count, { prefix: utf8('browse/') })).count,
     };
     const ttl = new Date(world.nowMs + 5000);
-    for (const [name, count] of [['a', 4000], ['b', 4000], ...Object.keys(doors).map((door) => [door, 150] as const)] as const)
-      await world.until(kv.setMany(Array.from({ length: count }, (_, i): Pair<string, string> => [`${name}/${i}`, '1', { ttl }])));
+    for (const [name, count] of [['a', 6000], ['b', 6000], ...Object.keys(doors).map((door) => [door, 450] as const)] as const)
+      await setExpiring(world, kv, name, count, ttl);
     await world.until(kv.set('later/1', '1', { ttl: new Date(Number(ttl) + 1050) }));
     world.slowDisk(5);
     world.stallMs += Number(ttl) + 1000 - world.nowMs;
@@ -289,6 +301,51 @@ slowTest('a mass expiry delays only the calls that could observe its keys', asyn
     assert.equal((await world.until(all)).count, 0);
   });
 });
+
+for (const names of [['a'], ['a', 'b', 'c']]) {
+  slowTest(
+    `with a cluster size of ${names.length}, a mass expiry costs a call on its keys one sync per thousand, and others a few`,
+    async () => {
+      const [world, keys, syncMs] = [new World(), 20_000, 10];
+      const members = Object.fromEntries(names.map((name) => [name, `http://${name}:2380`]));
+      const running = new Map<string, OwnServer>();
+      for (const name of names) running.set(name, await world.start({ name, members }));
+      const servers = [...running.values()];
+      await world.until(Promise.all(servers.map(({ ready }) => ready)));
+      const stores = names.map((name) => world.storeOf(name, running));
+      const statuses = await world.until(
+        Promise.all(servers.map((each) => each.connect('member').unary(pb.Maintenance.methods.status, {}))),
+      );
+      const leader = stores[statuses.findIndex(({ header, leader: id }) => header?.memberId === id)] as Store;
+      await setExpiring(world, leader, 'cache', keys, new Date(world.nowMs + DAY_MS));
+      for (const name of names) world.slowDisk(syncMs, name);
+      world.wallOffsetMs += 2 * DAY_MS;
+      await world.time.advance(1);
+
+      const assertWithin = async (syncs: number, call: () => Promise<unknown>, expected: unknown): Promise<void> => {
+        const startMs = world.nowMs;
+        assert.deepEqual(await call(), expected);
+        assert.ok(world.nowMs - startMs <= syncs * syncMs, `${String(call)} took ${world.nowMs - startMs} ms`);
+      };
+      const cache = leader.space('cache/', text);
+      const others = async (kv: Store, i: number): Promise<void> => {
+        await assertWithin(5, () => kv.set(`other/${i}/key`, 'x').then(() => true), true);
+        await assertWithin(2, () => kv.get(`other/${i}/key`), 'x');
+        await assertWithin(2, () => kv.space(`other/${i}/`, text).count(), 1);
+      };
+      await world.until(
+        Promise.all([
+          assertWithin((1.25 * keys) / 1000, () => cache.count(), 0),
+          assertWithin((1.25 * keys) / 1000, () => cache.list({ limit: 1 }).toArray(), []),
+          assertWithin(5, () => cache.get('9999'), undefined),
+          assertWithin(9, () => leader.increment('cache/9998').then((value) => cache.delete('9998').then(() => value)), 1),
+          ...stores.map(others),
+        ]),
+      );
+      await world.until(Promise.all([...stores.map((store) => store.close()), ...servers.map((each) => each.stop({ graceMs: 0 }))]));
+    },
+  );
+}
 
 test('reads do not wait for long if a stalled disk keeps an overdue key from being deleted', async () => {
   const world = new World();
@@ -329,14 +386,9 @@ slowTest('a new cluster has counters and exact TTLs while a member is down, and 
   const members = { a: 'http://a:2380', b: 'http://b:2380', c: 'http://c:2380' };
   const running = new Map<string, OwnServer>();
   const start = async (name: string): Promise<void> => void running.set(name, await world.start({ name, members }));
-  const storeOf = (name: string): Store => {
-    const env = world.env();
-    const client = createClient({ endpoints: [name], env, channelTo: () => new OwnChannel(name, () => running.get(name)) });
-    return storeOn(client, { env, close: () => client.close() });
-  };
   for (const name of ['a', 'b']) await start(name);
   await world.until(Promise.all([...running.values()].map(({ ready }) => ready)));
-  const stores = Object.keys(members).map(storeOf);
+  const stores = Object.keys(members).map((name) => world.storeOf(name, running));
   const [kv] = stores as [Store];
   const leaseCount = (): number => [...(running.get('a')?.leases() ?? [])].length;
   assert.deepEqual([await world.until(kv.increment('old', 2, { ttl: '1h' })), leaseCount()], [2, 0]);

@@ -233,16 +233,15 @@ function put(context: ApplyContext, key: Uint8Array, value: Uint8Array | undefin
 
 /** Deletes, in one revision, the listed keys whose deadline has not changed since the command was proposed. */
 function* expire(context: ApplyContext, { fromMs, toMs, keys }: keyspb.ExpireCommand): Steps<undefined> {
-  const { authors, counts, deletes, expiries, reads, writes } = context;
+  const { authors, counts, deletes, expiries, writes } = context;
   expiries.tick(fromMs, toMs);
   const work = new StepWork(4);
-  const sizeLimit = reads.newSizeLimit();
   const removal = deletes.onRemoval && new Removal(undefined);
   for (const { key, wallClock, atMs } of keys) {
-    const current = expiries.get(key);
+    const current = expiries.peek(key);
     if (current?.atMs === atMs && current.wallClock === wallClock) {
       counts.deletes++;
-      writes.deleteKey({ key, rangeEnd: EMPTY, prevKv: false }, sizeLimit);
+      writes.deleteExpired(key, current);
       removal?.add(key);
     }
     if (work.add(key.length)) yield;

@@ -50,7 +50,7 @@ export interface DueKeys {
 /** Deadlines are stored in six bytes, which lasts until the year 10889. */
 export const MAX_DEADLINE_MS: number = 2 ** 48 - 2;
 /** A batch stops at this many keys, or at this many bytes of keys, which bounds the delay for other writes. */
-const MAX_DUE_KEYS = 250;
+const MAX_DUE_KEYS = 1000;
 const MAX_DUE_BYTES = 128 << 10;
 
 // The first byte of a key in the keyspace. An encoded deadline is its clock's byte followed by the time.
@@ -149,10 +149,15 @@ export class Expiries {
     this.#count(deadline, entry, 1).lowerTo(entry);
   }
 
-  /** Removes the key's deadline, and returns whether it had one. */
-  remove(key: Uint8Array): boolean {
+  /** Like `get`, for a deadline that is about to be removed, and so should not displace others from the row cache. */
+  peek(key: Uint8Array): Deadline | undefined {
+    const found = this.size === 0 ? undefined : this.#spaces.expiries.peekSync(lookupKey(key));
+    return found && decodeDeadline(found.bytes.subarray(found.start, found.end));
+  }
+
+  /** Removes the key's deadline, which the caller may have looked up already, and returns whether it had one. */
+  remove(key: Uint8Array, deadline: Deadline | undefined = this.peek(key)): boolean {
     const { writer, expiries } = this.#spaces;
-    const deadline = this.get(key);
     if (deadline === undefined) return false;
     const entry = indexKey(deadline, key);
     writer.delete(expiries, entry);
@@ -242,8 +247,9 @@ export class Expiries {
           continue;
         }
         const entry = entryOf(entries);
-        if (entry !== undefined && (yield* this.#isInForce(entry))) {
-          keys.push({ key: entry.subarray(DEADLINE_BYTES), ...decodeDeadline(entry) });
+        if (entry !== undefined && (yield* this.#isInForce(entry, keys.length === 0))) {
+          const { wallClock, atMs } = decodeDeadline(entry);
+          keys.push({ key: entry.subarray(DEADLINE_BYTES), wallClock, atMs });
           bytes += entry.length;
         }
         if (keys.length === limit || bytes >= MAX_DUE_BYTES) return { keys, isComplete: false };
@@ -258,12 +264,14 @@ export class Expiries {
   /**
    * Returns whether an index entry is the deadline of its key. A repair by release 0.2.0 leaves the entries of lost keys
    * behind, and they would be due forever and delete later puts. They are filtered here because applying an `expire`
-   * command must have the same effect in every release.
+   * command must have the same effect in every release. Applying it ignores a deadline that has been replaced, so only
+   * the first entry of a batch, at which the next scan starts, needs that check.
    */
-  *#isInForce(entry: Buffer): Steps<boolean> {
+  *#isInForce(entry: Buffer, isFirst: boolean): Steps<boolean> {
     const key = entry.subarray(DEADLINE_BYTES);
     const record = yield* readValue(this.#spaces.kv.prefixes, key);
     if (record === undefined || decodeRecord(record).lease !== KEY_EXPIRY_LEASE) return false;
+    if (!isFirst) return true;
     const deadline = yield* readValue(this.#spaces.expiries, lookupKey(key));
     return deadline !== undefined && equalBytes(deadline, entry.subarray(0, DEADLINE_BYTES));
   }

@@ -204,6 +204,19 @@ test('a deadline that a repair left behind is never due, whatever is written to 
   }
 });
 
+test('a replaced deadline that a repair left behind neither deletes its key nor stays due behind another one', async () => {
+  const { store } = await storeAfter([]);
+  const [key, first] = [utf8('k/expiring'), keyspb.KeyChange.create({ key: utf8('k/a'), expiresAtMs: 1 })];
+  store.expiries.add(key, { wallClock: true, atMs: 2 });
+  const changes = [first, keyspb.KeyChange.create({ key, expiresAtMs: 5000 })];
+  store.apply({ kind: 'write', request: keyspb.WriteCommand.create({ request: { txn: undefined, changes } }) });
+  await store.commit(logIndex(1), term(1));
+  const due = (): readonly keyspb.DueKey[] => runSteps(store.expiries.due({ wallMs: 10, runningMs: 0 })).keys;
+  store.apply({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys: [...due()] } });
+  await store.commit(logIndex(2), term(1));
+  assert.deepEqual([due(), store.expiries.get(first.key), store.expiries.get(key)?.atMs], [[], undefined, 5000]);
+});
+
 test('the history names the keys of lost puts, and a rebuild removes only those changes', async () => {
   const { engine, store } = await storeAfter(['a', 'b'].map((key) => ({ kind: 'put', request: put(key, 'x') })));
   const { history } = store.keys;

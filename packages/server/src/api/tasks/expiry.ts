@@ -6,9 +6,9 @@
 // wait for `catchUp` rather than see a key long after its time.
 //
 // One client's mass expiry must not delay the others. One small batch is in the log at a time, so writes pass between
-// batches. A rest follows each, or followers would fall behind with applying them, and their reads would wait. Besides
-// the oldest due keys, a batch takes those that requests are waiting for, round-robin by flow, and those that have become
-// due since the previous batch.
+// batches. In a cluster, a rest follows each unless a request is waiting, so that slower followers keep up with applying
+// them. Besides the oldest due keys, a batch takes those that requests are waiting for, round-robin by flow, and those
+// that have become due since the previous batch.
 import { FairQueue } from '@distrokv/base';
 import { type ClockReadings, type KeyRange, MAX_TICK_MS, type Steps, latin1, msUntil } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';
@@ -33,7 +33,7 @@ const MAX_RUNNING_TICK_MS = 700;
 /** The rest between two batches lasts as long as the first of them took, up to this. */
 const MAX_REST_MS = 20;
 /** How many keys a batch takes out of turn, from requests and again from those that have just become due. */
-const KEYS_OUT_OF_TURN = 100;
+const KEYS_OUT_OF_TURN = 400;
 /** A request that can observe more overdue keys than this is part of the mass expiry, and waits for its end. */
 const MAX_KEYS_PER_REQUEST = 5000;
 /** `isBehind` looks up at most this many keys. */
@@ -57,6 +57,7 @@ export class ExpiryTask {
   readonly #runningClock: ClockDriver<unknown>;
   readonly #sweepers: Readonly<Record<'leaseTicks' | 'leases' | 'keys', Sweeper>>;
   readonly #wanted = new FairQueue<Wanted>();
+  #waitingRequests = 0;
   #swept: Instant = { monotonicMs: -Infinity, wallMs: -Infinity };
 
   constructor(context: SweepContext & { readonly config: { readonly electionMs: number } }) {
@@ -137,7 +138,9 @@ export class ExpiryTask {
     const instant = this.#instant;
     const steps = this.#deleteOverdue(ranges, flow);
     const isNeeded = (): boolean => isLeading(this.#context) && !this.#isSweptAt(instant);
-    return schedulerOf(this.#context.env).runAsync(runWhile(isNeeded, steps), caller, () => flow);
+    this.#waitingRequests++;
+    const catchingUp = schedulerOf(this.#context.env).runAsync(runWhile(isNeeded, steps), caller, () => flow);
+    return catchingUp.finally(() => this.#waitingRequests--);
   }
 
   *#deleteOverdue(ranges: readonly KeyRange[], flow: string): Steps<void> {
@@ -225,11 +228,12 @@ export class ExpiryTask {
         const wanted = this.#takeWanted();
         // An earlier batch may have deleted a wanted key, which must not enter the log again after a purge.
         const awaited = wanted.flatMap((one) => one.keys).filter(({ key }) => store.expiries.get(key) !== undefined);
-        const keys = distinct([...oldest, ...newest, ...awaited]);
+        const keys = newest.length + awaited.length === 0 ? oldest : distinct([...oldest, ...newest, ...awaited]);
         if (keys.length > 0) await replica.propose({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys } });
         for (const one of wanted) one.isDeleted = true;
         if (isComplete) this.#swept = instant;
-        else await env.timers.sleep(Math.min(MAX_REST_MS, env.clock.monotonicMs() - instant.monotonicMs));
+        else if (!replica.isCurrent && this.#waitingRequests === 0)
+          await env.timers.sleep(Math.min(MAX_REST_MS, env.clock.monotonicMs() - instant.monotonicMs));
         return isComplete;
       },
     };
