@@ -156,3 +156,21 @@ test('settle does not wait for all of the work under the budget', async () => {
   assert.ok(store.engine.stats().tableBytes > 1.3 * KEYS * VALUE_BYTES);
   await store.close();
 });
+
+test('a full compaction without a budget does not take turns with deferred compression, which follows it', async () => {
+  const store = await openBudgeted({ codecs: ['lz4'], defersCompression: true, memoryLimitBytes: 1 << 20 });
+  const { engine, env } = store;
+  for (let round = 0; round < 3; round++) await store.put();
+  const before = engine.stats().valueFileBytes;
+  engine.setBackgroundBudget?.(Infinity);
+  env.fs.delayBy((kind) => (kind === 'sync' ? env.timers.sleep(2000) : undefined));
+  let atEnd: number | undefined;
+  void engine.compact().then(() => (atEnd = engine.stats().valueFileBytes));
+  while (atEnd === undefined) await env.time.advance(2000);
+  assert.equal(atEnd, before);
+  env.fs.delayBy(() => undefined);
+  await env.time.advance(10_000);
+  await engine.settle();
+  assert.ok(engine.stats().valueFileBytes < 0.9 * before);
+  await store.close();
+});

@@ -21,6 +21,8 @@ import { type ValueRef, ValueRefs } from './value-refs.ts';
 
 /** While compression is deferred, one value in this many is compressed as a sample. */
 const SAMPLE_INTERVAL = 64;
+/** A file is worth compressing later if that saves this fraction of all its samples together. */
+const MIN_SAVED_RATIO = 1 / 8;
 
 export interface ValueFormat {
   /** Values of at least this size are separated. */
@@ -55,7 +57,9 @@ interface NewFile {
   readonly file: SequentialFile;
   /** The number of values that arrived uncompressed. */
   candidates: number;
-  isCompressible: boolean;
+  /** The size of the samples, before and after their compression. */
+  sampledBytes: number;
+  compressedBytes: number;
 }
 
 export class ValueWriter {
@@ -143,8 +147,9 @@ export class ValueWriter {
     const { valueCodec, defersCompression = false } = this.#options as ValueWriterOptions;
     const current = (this.#current ??= this.#startFile());
     if (codec === CODEC_NONE && (!defersCompression || current.candidates++ % SAMPLE_INTERVAL === 0)) {
+      if (defersCompression) current.sampledBytes += contents.length;
       ({ bytes: contents, codec } = compress(valueCodec, contents));
-      current.isCompressible ||= defersCompression && codec !== CODEC_NONE;
+      if (defersCompression) current.compressedBytes += contents.length;
     }
     const { number, file } = current;
     const handle = this.#handle;
@@ -158,12 +163,13 @@ export class ValueWriter {
 
   #startFile(): NewFile {
     const number = (this.#options as ValueWriterOptions).nextNumber();
-    return { number, file: new SequentialFile(this.#fs, this.#pathOf(number)), candidates: 0, isCompressible: false };
+    return { number, file: new SequentialFile(this.#fs, this.#pathOf(number)), candidates: 0, sampledBytes: 0, compressedBytes: 0 };
   }
 
   async #finishFile(): Promise<void> {
     if (this.#current === undefined) return;
-    const { number, file, isCompressible } = this.#current;
+    const { number, file, sampledBytes, compressedBytes } = this.#current;
+    const isCompressible = compressedBytes < sampledBytes * (1 - MIN_SAVED_RATIO);
     await file.finish();
     this.#current = undefined;
     const { byteLength } = file;
