@@ -225,6 +225,23 @@ slowTest('a burst is compressed once it is over and until the store is small, un
   }
 });
 
+test('a few compressible values do not cause the rewrite of a file whose other values do not compress', async () => {
+  const env = createMemoryEnv({ seed: 1 });
+  const engine = await open(env, { codecs: ['lz4'], defersCompression: true, memoryLimitBytes: 4 << 20, memtableBytes: 1 << 20 });
+  const random = seededRandom(1);
+  for (const n of upTo(3000)) {
+    const value = n % 5 === 0 ? valueOf(n, 1024) : random.bytes(VALUE_BYTES);
+    engine.unlogged().put(engine.keyspace('data'), keyOf(n), value, n + 1);
+    await engine.unlogged().commit();
+  }
+  await settle(engine);
+  const { bytesWritten } = engine.stats();
+  await env.time.advance(3000);
+  await env.time.settle();
+  assert.equal(engine.stats().bytesWritten, bytesWritten);
+  await engine.close();
+});
+
 slowTest('compressing a large store proceeds in short compactions, so that level 0 does not wait for it', async () => {
   const env = createMemoryEnv({ seed: 1 });
   const engine = await open(env, { codecs: ['lz4'], defersCompression: true, memoryLimitBytes: 1 << 20, memtableBytes: 8 << 10 });
@@ -252,6 +269,15 @@ async function smallStore(): Promise<{ env: MemoryEnv; path: string }> {
   await engine.close();
   return { env, path: `/db/${(await valueFileNames(env)).join()}` };
 }
+
+test('verification leaves out a file that the caller has verified, but only if that file had the recorded size', async () => {
+  const { env, path } = await smallStore();
+  const size = (await env.fs.sizeOf(path)) as number;
+  env.fs.damage(path, (bytes) => void (bytes[10] = (bytes[10] as number) ^ 1));
+  const faultsAfter = async (bytes: number): Promise<number> =>
+    (await verifyStore(env, '/db', { checksumsOnly: true, verified: new Map([[path.slice('/db/'.length), bytes]]) })).faults.length;
+  assert.deepEqual([await faultsAfter(size), await faultsAfter(size - 1)], [0, 1]);
+});
 
 slowTest('a changed byte anywhere in a value file is reported by reads and by verification, and repair loses only that value', async () => {
   const RECORD_BYTES = 49;

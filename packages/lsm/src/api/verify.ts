@@ -42,6 +42,12 @@ export interface VerifyOptions {
    * @defaultValue `false`
    */
   readonly checksumsOnly?: boolean;
+  /**
+   * The names and sizes of the files of a closed store that have passed `verifyFile`, and need not be read again.
+   *
+   * @internal
+   */
+  readonly verified?: ReadonlyMap<string, number> | undefined;
 }
 
 /** The progress of a verification. It counts only SSTables and value files, which are nearly all of the work. */

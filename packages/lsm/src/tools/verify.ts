@@ -9,7 +9,7 @@ import { faultOf } from './fault.ts';
 import { KeyspaceState } from '../keys/keyspace-state.ts';
 import { type ManifestState, readManifest } from '../log/manifest.ts';
 import { Memtable } from '../memtable/memtable.ts';
-import { MANIFEST, parseName, segmentName, tableName } from '../file-names.ts';
+import { MANIFEST, parseName, segmentName, tableName, valueFileName } from '../file-names.ts';
 import { Table } from '../table/table.ts';
 import type { TableRecord } from '../log/version-edit.ts';
 import type { Version } from '../tree/version.ts';
@@ -66,8 +66,13 @@ export async function verifyStore(env: Env, directory: string, options: VerifyOp
     }
     const valueFiles = Array.from(valueFilesOf([...runs.values()].flat()), ([number, byteLength]) => ({ number, byteLength }));
     tracker = new ProgressTracker(env, options, [...records, ...valueFiles]);
-    for (const table of [...runs.values()].flat()) faults.push(...(await checkTable(table, tracker.step, options.checksumsOnly === true)));
-    for (const file of valueFiles) faults.push(...(await checkValueFile(env.fs, directory, file, tracker.step)));
+    const { checksumsOnly = false, verified } = options;
+    for (const table of [...runs.values()].flat())
+      if (verified?.get(tableName(table.number)) !== table.byteLength)
+        faults.push(...(await checkTable(table, tracker.step, checksumsOnly)));
+    for (const file of valueFiles)
+      if (verified?.get(valueFileName(file.number)) !== file.byteLength)
+        faults.push(...(await checkValueFile(env.fs, directory, file, tracker.step)));
   } finally {
     for (const table of [...runs.values()].flat()) await table.close();
   }

@@ -1,6 +1,6 @@
 // Blocking scans of a keyspace, for loading state and for offline tools.
 import type { Entry, Keyspace } from '@distrokv/lsm';
-import { decodeRecord } from './record.ts';
+import { RecordHead, decodeRecord } from './record.ts';
 
 /** The value that a record should have, or undefined if it should not exist. */
 export type Correction = readonly [keyspace: Keyspace, key: Uint8Array, value: Uint8Array | undefined];
@@ -24,8 +24,13 @@ export function* scan(keyspace: Keyspace, prefix?: Uint8Array): Generator<Entry,
 /** Yields each live key with its lease, without reading separated values. The key is borrowed. */
 export function* scanLeases(kv: Keyspace): Generator<readonly [key: Uint8Array, lease: bigint], void, undefined> {
   const keys = kv.iterator({ keysOnly: true });
+  const head = new RecordHead();
   try {
-    while (keys.next()) yield [keys.key, decodeRecord(keys.valuePrefix).lease];
+    while (keys.next()) {
+      const { valuePrefix } = keys;
+      head.read(valuePrefix, 0, valuePrefix.length);
+      yield [keys.key, head.lease];
+    }
   } finally {
     keys.close();
   }

@@ -46,6 +46,8 @@ export interface CheckOptions {
   readonly directory?: string;
   /** Omits the checks that read the whole store, for a caller that has made them since the store was loaded. */
   readonly wasScanned?: boolean;
+  /** The names and sizes of the files that have passed `verifyFile`. */
+  readonly verified?: ReadonlyMap<string, number>;
 }
 
 /**
@@ -56,7 +58,7 @@ export async function checkStore(env: Env, dataDirectory: string, options: Check
   const { remedy, directory = stagedStore(dataDirectory), wasScanned = false } = options;
   const scratch = `${stagingDirectory(dataDirectory)}/trial`;
   try {
-    const fault = wasScanned ? undefined : await findFault(env, directory);
+    const fault = wasScanned ? undefined : await findFault(env, directory, options.verified);
     if (fault?.kind === 'newer-format') throw new ServerError('newer-format', fault.what);
     if (fault) throw new Error(`${fault.file.slice(directory.length + 1)} is corrupt at byte ${fault.offset}: ${fault.what}`);
     await cloneStore(env.fs, directory, scratch);
@@ -75,8 +77,8 @@ export async function checkStore(env: Env, dataDirectory: string, options: Check
 }
 
 /** A read error counts against the store only if it recurs. */
-async function findFault(env: Env, directory: string): Promise<Fault | undefined> {
-  const verify = async (): Promise<Fault | undefined> => (await verifyStore(env, directory, { checksumsOnly: true })).faults[0];
+async function findFault(env: Env, directory: string, verified: CheckOptions['verified']): Promise<Fault | undefined> {
+  const verify = async (): Promise<Fault | undefined> => (await verifyStore(env, directory, { checksumsOnly: true, verified })).faults[0];
   const fault = await verify();
   return fault?.kind === 'unreadable' ? verify() : fault;
 }

@@ -33,7 +33,7 @@ const RETRY_DELAY_MS = 1000;
 /** The delay before success is reported. The peer accepts no entries while it restarts on the snapshot. */
 const INSTALL_DELAY_MS = 300;
 /** Shared by all transfers, so that a fast network leaves disk bandwidth and CPU time for writes. */
-const BYTES_PER_SECOND = 128 << 20;
+const BYTES_PER_SECOND = 256 << 20;
 /**
  * Throttling stops once the log has grown by this much since the checkpoint. Otherwise the entries that follow the
  * snapshot could be truncated before it arrives.

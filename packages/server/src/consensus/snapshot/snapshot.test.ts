@@ -165,6 +165,17 @@ test('a snapshot is transferred in chunks, is verified, and reports its last ind
   assert.deepEqual(await listDirectory(env.fs, '/out'), [], 'the checkpoint is removed');
 });
 
+test('the checksums of a file are verified while the rest of the snapshot arrives', async () => {
+  const env = createMemoryEnv({ seed: 1 });
+  await (await openFollower(env)).close({ flush: true });
+  const run = await setUpTransfer(env, env);
+  const operations: string[] = [];
+  env.fs.onOperation = ({ kind, path }) => void (path.startsWith('/data/snapshot.in/db/') && operations.push(kind));
+  assert.equal(await untilSent(env, run), LEADER_INDEX);
+  assert.ok(operations.slice(0, operations.lastIndexOf('write')).includes('read'));
+  await run.sender.stop();
+});
+
 test('a snapshot that is requested in response to the outcome of the previous one is sent', async () => {
   const env = createMemoryEnv({ seed: 1 });
   await (await openFollower(env)).close({ flush: true });

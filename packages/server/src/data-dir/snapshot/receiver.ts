@@ -1,7 +1,8 @@
 // The receiving side of a Raft snapshot transfer. See `sender.ts` for an overview.
 //
 // The files are downloaded into a staging directory, synced, and checked (`data-dir/check-store.ts`) before any of the
-// member's own data is touched. The files of an interrupted transfer are kept, so that the next attempt can resume.
+// member's own data is touched. The checksums of a file are verified while the next ones arrive. The files of an
+// interrupted transfer are kept, so that the next attempt can resume.
 import { type LogIndex, type Term, fromUtf8, hexId } from '@distrokv/base';
 import type { Env, File, Logger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
@@ -54,9 +55,9 @@ export class SnapshotReceiver {
     try {
       const { env, logger, onReceived } = this.#options;
       await this.#prepareDirectory(source);
-      await this.#download(source);
+      const verified = await this.#download(source);
       await env.fs.syncDirectory(this.#db);
-      const snapshot = await this.#verify();
+      const snapshot = await this.#verify(verified);
       logger.info('received a snapshot', { index: snapshot.index, files: source.files.length });
       received = isNeeded(snapshot.index, snapshot.term);
       if (received) onReceived(snapshot);
@@ -73,8 +74,12 @@ export class SnapshotReceiver {
     try {
       await this.#prepareDirectory(source);
       for (const [i, file] of source.files.entries()) {
-        await this.#download({ id: source.id, files: [file], read: (_, offset, length) => source.read(i, offset, length) });
-        const [fault] = await verifyFile(env, `${this.#db}/${file.name}`);
+        const verified = await this.#download({
+          id: source.id,
+          files: [file],
+          read: (_, offset, length) => source.read(i, offset, length),
+        });
+        const [fault] = verified.has(file.name) ? [] : await verifyFile(env, `${this.#db}/${file.name}`);
         if (fault) throw corruptSnapshot(`${file.name}: ${fault.what}`);
         await env.fs.removeFile(`${this.#db}/${file.name}`);
       }
@@ -103,19 +108,34 @@ export class SnapshotReceiver {
     await emptyDirectory(fs, this.#db, (name) => isStoreFile(name) && !names.has(name));
   }
 
-  /** Each file is written from front to back, so its size is the offset at which an interrupted transfer resumes. */
-  async #download(source: SnapshotSource): Promise<void> {
+  /**
+   * Each file is written from front to back, so its size is the offset at which an interrupted transfer resumes. Returns
+   * the size of each file whose checksums are intact. The caller must verify the others again, to learn their faults.
+   */
+  async #download(source: SnapshotSource): Promise<Map<string, number>> {
     const { env, maxChunkBytes } = this.#options;
     const offsets: number[] = [];
     for (const { name } of source.files) offsets.push((await env.fs.sizeOf(`${this.#db}/${name}`)) ?? 0);
     const chunks = new ReadAhead(source, { clock: env.clock, offsets, maxChunkBytes });
     const syncs = new BackgroundSync();
+    const verified = new Map<string, number>();
+    let verifying = Promise.resolve();
+    const verify = async ({ name, bytes }: SnapshotFile): Promise<void> => {
+      const faults = await verifyFile(env, `${this.#db}/${name}`).catch(() => undefined);
+      if (faults?.length === 0) verified.set(name, bytes);
+    };
     try {
-      for (const file of source.files) await this.#write(file, chunks, syncs);
+      for (const file of source.files) {
+        await this.#write(file, chunks, syncs);
+        await verifying;
+        verifying = verify(file);
+      }
     } finally {
       chunks.stop();
+      await verifying;
       await syncs.finish();
     }
+    return verified;
   }
 
   async #write({ name, bytes }: SnapshotFile, chunks: ReadAhead, syncs: BackgroundSync): Promise<void> {
@@ -136,10 +156,15 @@ export class SnapshotReceiver {
   }
 
   /** A snapshot that fails its check is deleted, so that the next attempt does not resume from it. */
-  async #verify(): Promise<ReceivedSnapshot> {
+  async #verify(verified: ReadonlyMap<string, number>): Promise<ReceivedSnapshot> {
     const { env, logger, dataDirectory } = this.#options;
     try {
-      return await logProgress(env, logger, 'still checking the snapshot', checkStore(env, dataDirectory, { remedy: SENDER_REMEDY }));
+      return await logProgress(
+        env,
+        logger,
+        'still checking the snapshot',
+        checkStore(env, dataDirectory, { remedy: SENDER_REMEDY, verified }),
+      );
     } catch (error) {
       await removeTree(env.fs, stagingDirectory(dataDirectory));
       throw error instanceof RejectedStoreError ? corruptSnapshot(error.reason) : error;
