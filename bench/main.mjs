@@ -22,6 +22,7 @@ const summaries = {
   restart: 'the time until members serve again after a crash, compared with etcd on the same data',
   migration: 'the pause of writes while a running etcd is moved to three members',
   large: 'what grows with the data: 50 million small values, and 30 GB of large ones, beside a hundredth of each',
+  'large-cluster': 'three members with a large store through a killed leader, a Raft snapshot and a history compaction',
   throughput: 'requests per second under concurrent load, compared with etcd',
   kubernetes: 'pause of writes while a Helm release is resized, repaired, upgraded and restored',
   app: 'starts, listings and single calls of the TypeScript API, compared with SQLite and Redis',

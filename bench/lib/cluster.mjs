@@ -111,11 +111,11 @@ export function startMember(serverCommand, { directory, address, peers = [addres
   const endpoint = `127.0.0.1:${clientPort}`;
   const connect = () => openChannel(endpoint, { tls: tls?.client });
 
-  /** Resolves when the member serves a linearizable read. */
-  async function ready() {
+  /** Resolves when the member serves a linearizable read. @param {number} [timeoutMs] */
+  async function ready(timeoutMs) {
     using channel = connect();
     const canRead = () => range(channel, { key: Buffer.from('ready') }, { timeoutMs: 2000 }).catch(() => false);
-    await child.waitWhileRunning(`member ${name} to become ready`, () => isListening(child.pid, clientPort) && canRead());
+    await child.waitWhileRunning(`member ${name} to become ready`, () => isListening(child.pid, clientPort) && canRead(), { timeoutMs });
   }
 
   return { ...child, name, endpoint, connect, ready };

@@ -243,6 +243,13 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     assert.doesNotMatch(output, /–/);
   });
 
+  test('the benchmark of a large cluster has a figure for every phase', () => {
+    const output = bench('large-cluster --gb 0.001 --missed-mb 1 --rate 50 --seconds 0.2');
+    assert.match(output, /^The follower needed no snapshot\.$/m);
+    assert.match(output, /^\| History compaction, until its space is free +(\| +[\d.,]+ ){5}\|$/m);
+    assert.doesNotMatch(output, /–/);
+  });
+
   test('the throughput benchmark puts load on a member without errors', () => {
     const output = bench('throughput --servers distrokv --rounds 1 --op mixed --fill --keys 100 --in-flight 2 --warmup 0 --seconds 0.5');
     assert.match(output, /^\| throughput \(requests\/s\) +\| +[1-9][\d,.]* \|$/m);

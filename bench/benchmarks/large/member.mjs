@@ -56,26 +56,40 @@ async function start({ command, directory, address, dataset }) {
   };
 }
 
+/**
+ * Writes `count` records in the order of their numbers, starting over after the last.
+ *
+ * @param {unknown} channel
+ * @param {import('./records.mjs').Dataset} dataset
+ * @param {number} count
+ * @param {(written: number, seconds: number) => void} [onTxn] Receives the records so far, and the time of the last transaction.
+ */
+export async function writeRecords(channel, dataset, count, onTxn) {
+  const { valueOf } = recordsOf(dataset);
+  const txnPuts = Math.max(1, Math.min(MAX_TXN_PUTS, dataset.keys, Math.floor(MAX_TXN_BYTES / dataset.valueBytes)));
+  let [written, loggedMs] = [0, performance.now()];
+  await forEachConcurrently(Math.ceil(count / txnPuts), TXNS_IN_FLIGHT, async (/** @type {number} */ batch) => {
+    const indexes = Array.from({ length: Math.min(txnPuts, count - batch * txnPuts) }, (_, i) => (batch * txnPuts + i) % dataset.keys);
+    const operations = indexes.map((index) => putOperation({ key: Buffer.from(keyOf(index)), value: valueOf(index) }));
+    const seconds = await secondsOf(() => txn(channel, operations));
+    written += operations.length;
+    onTxn?.(written, seconds);
+    if (secondsSince(loggedMs) < PROGRESS_SECONDS) return;
+    loggedMs = performance.now();
+    logProgress(`wrote ${formatNumber(written)} of ${formatNumber(count)} keys`);
+  });
+}
+
 /** Writes every record, and kills the member. @param {Store} store */
 export async function load(store) {
   const { keys, valueBytes } = store.dataset;
   await using member = await start(store);
-  const txnPuts = Math.max(1, Math.min(MAX_TXN_PUTS, Math.floor(MAX_TXN_BYTES / valueBytes)));
   const startMs = performance.now();
-  let [loaded, loggedMs, slowestSeconds] = [0, startMs, 0];
-  let lastFifth = { loaded, startMs };
-  await forEachConcurrently(Math.ceil(keys / txnPuts), TXNS_IN_FLIGHT, async (/** @type {number} */ batch) => {
-    const operations = [];
-    for (let i = batch * txnPuts; i < Math.min(keys, (batch + 1) * txnPuts); i++)
-      operations.push(putOperation({ key: Buffer.from(keyOf(i)), value: member.records.valueOf(i) }));
-    const sentMs = performance.now();
-    await txn(member.channel, operations);
-    slowestSeconds = Math.max(slowestSeconds, secondsSince(sentMs));
-    loaded += operations.length;
+  let slowestSeconds = 0;
+  let lastFifth = { loaded: 0, startMs };
+  await writeRecords(member.channel, store.dataset, keys, (loaded, seconds) => {
+    slowestSeconds = Math.max(slowestSeconds, seconds);
     if (loaded <= 0.8 * keys) lastFifth = { loaded, startMs: performance.now() };
-    if (secondsSince(loggedMs) < PROGRESS_SECONDS) return;
-    loggedMs = performance.now();
-    logProgress(`loaded ${formatNumber(loaded)} of ${formatNumber(keys)} keys, with at most ${formatNumber(member.peakMiB())} MiB`);
   });
   return {
     loadSeconds: secondsSince(startMs),
