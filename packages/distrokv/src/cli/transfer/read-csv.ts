@@ -20,7 +20,7 @@ interface Header {
 }
 
 /** `start` is the beginning of the text, which must include the header, and `rest` continues it. Throws LineError. */
-export async function* readCsv(start: string, rest: AsyncIterable<string>): AsyncGenerator<RawRow> {
+export async function* readCsv(start: string, rest: AsyncIterable<string>): AsyncGenerator<Iterable<RawRow>> {
   const header = findHeader(start);
   /** The line on which the next row starts. The parser's own count is off after a CRLF within quotes. */
   let line = header.line + 1;
@@ -33,7 +33,7 @@ export async function* readCsv(start: string, rest: AsyncIterable<string>): Asyn
     on_record: (cells: string[]) => {
       const row = rowOf(header, cells, line);
       line += 1 + (cells.join().match(LINE_BREAKS)?.length ?? 0);
-      return row as unknown as string[] | undefined;
+      return (row && [row]) as unknown as string[] | undefined;
     },
   });
   async function* body(): AsyncGenerator<string> {
@@ -42,7 +42,7 @@ export async function* readCsv(start: string, rest: AsyncIterable<string>): Asyn
   }
   try {
     // An error destroys the parser, whose iterator then throws it.
-    yield* pipeline(Readable.from(body()), parser, () => {}) as AsyncIterable<RawRow>;
+    yield* pipeline(Readable.from(body()), parser, () => {}) as AsyncIterable<RawRow[]>;
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
     if (error.code === 'CSV_MAX_RECORD_SIZE') throw rowTooLong(line);

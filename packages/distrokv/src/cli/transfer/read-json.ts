@@ -2,16 +2,29 @@
 // The scanner only finds where each object ends. `JSON.parse` checks it.
 import { LineError, MAX_ROW_CHARACTERS, type RawRow, rowTooLong } from './row.ts';
 
-/** Throws LineError. */
-export async function* readJson(chunks: AsyncIterable<string>): AsyncGenerator<RawRow> {
+/** Yields the rows of each chunk, which must be read before the next. Throws LineError. */
+export async function* readJson(chunks: AsyncIterable<string>): AsyncGenerator<Iterable<RawRow>> {
   const scanner = new ObjectScanner();
-  for await (const chunk of chunks) yield* scanner.push(chunk);
+  for await (const chunk of chunks) yield scanner.push(chunk);
   scanner.end();
+}
+
+/** Most files have one object on each line, which needs no scan. Returns undefined for any other line. `end` is at its line feed. */
+function objectOnLine(chunk: string, start: number): { readonly fields: RawRow['fields']; readonly end: number } | undefined {
+  const end = chunk.indexOf('\n', start);
+  if (end < 0) return undefined;
+  const text = chunk.slice(start, chunk.charAt(end - 1) === '\r' ? end - 1 : end);
+  if (!text.startsWith('{') || !text.endsWith('}') || text.includes('\r')) return undefined;
+  try {
+    return { fields: JSON.parse(text) as RawRow['fields'], end };
+  } catch {
+    return undefined;
+  }
 }
 
 class ObjectScanner {
   #line = 1;
-  #previous = '';
+  #previous = '\n';
   #isInArray = false;
   /** The nesting of braces, which is 0 between objects. */
   #depth = 0;
@@ -24,6 +37,12 @@ class ObjectScanner {
   *push(chunk: string): Generator<RawRow> {
     let from = 0;
     for (let i = 0; i < chunk.length; i++) {
+      const whole = this.#depth === 0 && this.#previous === '\n' ? objectOnLine(chunk, i) : undefined;
+      if (whole !== undefined) {
+        yield { line: this.#line++, fields: whole.fields };
+        i = whole.end;
+        continue;
+      }
       const character = chunk.charAt(i);
       if (this.#isInString) this.#scanString(character);
       else if (character === '\r' || character === '\n') this.#line += Number(character === '\r' || this.#previous !== '\r');

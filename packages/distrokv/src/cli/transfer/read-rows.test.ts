@@ -16,8 +16,9 @@ async function read(contents: string | Uint8Array, encoding = 'utf-8', warnings:
   const rows: unknown[][] = [];
   const found = await encodingOf(path, encoding);
   const text = readText(path, found, () => {});
-  for await (const { key, value, ttl } of readRows(text, found, (line, message) => warnings.push(`${line}: ${message}`)))
-    rows.push([Buffer.from(key).toString(), Buffer.from(value).toString(), ...(ttl === undefined ? [] : [ttl])]);
+  for await (const some of readRows(text, found, (line, message) => warnings.push(`${line}: ${message}`)))
+    for (const { key, value, ttl } of some)
+      rows.push([Buffer.from(key).toString(), Buffer.from(value).toString(), ...(ttl === undefined ? [] : [ttl])]);
   return rows;
 }
 
@@ -78,7 +79,10 @@ test('a valid row that is too long is not called truncated', async () => {
     for (let length = 0; length <= MAX_ROW_CHARACTERS; length += chunk.length) yield chunk;
     yield '"}';
   }
-  await assert.rejects(readRows(text(), 'utf-8', () => {}).next(), { line: 2, message: /longer than the limit of 128 MiB/ });
+  const readAll = async (): Promise<void> => {
+    for await (const rows of readRows(text(), 'utf-8', () => {})) assert.deepEqual(rows, []);
+  };
+  await assert.rejects(readAll(), { line: 2, message: /longer than the limit of 128 MiB/ });
 });
 
 test('import reports a bad row with the number of its line', async () => {
@@ -88,6 +92,9 @@ test('import reports a bad row with the number of its line', async () => {
     [`${good}{"key":"a","value":"b"\n${good}`, 2, /object that starts here is not closed/],
     [`[\n${good}`, 3, /array is not closed/],
     [`${good}\n{"key":"a" "value":"b"}`, 3, /not valid JSON/],
+    [`${good.replace('\n', '\r\n').repeat(5000)}{"key":""}\n`, 5001, /key is empty/],
+    [`${good.replace(',', ',\r')}${good.replace('\n', '\r\r\n')}{"key":""}\n`, 5, /key is empty/],
+    [`${good.trim()}${good}{"key":""}\n{"key" ""}\n`, 2, /key is empty/],
     [`${good}{"key":"a","value":42}`, 2, /value must be a string/],
     [`${good}{"key":"a","valeu":"b"}`, 2, /field value is missing/],
     [`${good}{"Key":"a","Value":"b"}`, 2, /field key is missing: write "Key" in lower case/],

@@ -9,8 +9,8 @@ import { retryRequest } from '../client/retry.ts';
 import type { IndexGate } from '../indexes/index-gate.ts';
 import { LineError, type Row } from './row.ts';
 
-/** etcd's default limit on the operations of a transaction. */
-const BATCH_ROWS = 128;
+/** DistroKV takes this many keys in one request. For etcd, it is halved until it fits `--max-txn-ops`. */
+const BATCH_ROWS = 2048;
 /** The default of `--max-request-bytes`, here and in etcd. */
 const DEFAULT_REQUEST_BYTES = 1536 << 10;
 /** More than a request adds to its row. */
@@ -46,6 +46,7 @@ export class RowWriter {
   readonly #definitions = new Map<string, Row & { readonly name: Uint8Array }>();
   #batch: Pair<Uint8Array, Uint8Array>[] = [];
   #batchBytes = 0;
+  #batchRows = BATCH_ROWS;
   readonly #groups = new BatchedGroups();
   /** The batch in flight, while the next is being read. */
   #writing: Promise<void> = Promise.resolve();
@@ -79,7 +80,7 @@ export class RowWriter {
     if (hasExpired(row)) return void this.expired++;
     const name = nameInDefinitionKey(key);
     if (name !== undefined) return void this.#definitions.set(hex(name), { ...row, name });
-    const isFull = this.#batch.length === this.#gate.roomOf(BATCH_ROWS) || this.#batchBytes + sizeOf(row) > BATCH_BYTES;
+    const isFull = this.#batch.length >= this.#batchRows || this.#batchBytes + sizeOf(row) > BATCH_BYTES;
     if (isFull || this.#groups.wouldOvertake(key)) await this.#flush();
     this.#groups.add(key);
     this.#batch.push([key, value, { ttl }]);
@@ -115,7 +116,7 @@ export class RowWriter {
       this.written += batch.length;
     } catch (error) {
       if (!(error instanceof KvError && error.code === 'too-large' && batch.length > 1)) throw error;
-      // The server has lower limits than the defaults.
+      while (error.reason === 'operation-count' && this.#batchRows >= batch.length) this.#batchRows >>= 1;
       await this.#write(batch.slice(0, batch.length >> 1));
       await this.#write(batch.slice(batch.length >> 1));
     }

@@ -86,6 +86,14 @@ describe('export and import', () => {
     assert.deepEqual(await kv.getMany(['rows/a', 'rows/b']), ['2', undefined]);
   });
 
+  test('a batch has more rows than a transaction of etcd has operations', { timeout }, async () => {
+    const rows = Array.from({ length: 3000 }, (_, i) => `{"key":"bulk/${i}","value":""}\n`).join('');
+    const before = await kv.set('other', '');
+    assert.equal((await run(['import', '-'], rows)).out, 'Imported 3000 keys\n');
+    assert.equal(await kv.count({ prefix: 'bulk/' }), 3000);
+    assert.equal(await kv.set('other', ''), before + 3);
+  });
+
   test('a missing file or store is reported, and nothing is created', { timeout }, async () => {
     const missing = join(directory, 'missing');
     assert.match((await run(['import', missing])).err, /^Error: cannot read .*missing: ENOENT/);
