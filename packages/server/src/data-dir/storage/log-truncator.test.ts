@@ -73,7 +73,10 @@ slowTest('the replay after a crash reads each block of the store about once', as
   let reads = 0;
   const counted = (file: File): File => {
     const readSync = file.readSync.bind(file);
-    if (file.path.endsWith('.sst')) file.readSync = (...args) => (reads++, readSync(...args));
+    file.readSync = (...args) => {
+      if (file.path.endsWith('.sst')) reads++;
+      return readSync(...args);
+    };
     return file;
   };
   const [open, openSync] = [disk.open.bind(disk), disk.openSync.bind(disk)];
