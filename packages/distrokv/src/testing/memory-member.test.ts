@@ -119,3 +119,25 @@ test('a transaction reads from memory, except for a key that was written after i
   await kv.close();
   testEnv.time.close();
 });
+
+test('getMany reads from memory, and reads every key again if one of them needs a request', async () => {
+  const testEnv = createTestEnvironment();
+  const server = await startMember(testEnv, { fs: new MemoryFileSystem() });
+  await testEnv.time.until(server.ready);
+  const env = clientEnv(testEnv);
+  const client = createInProcessClient(server, { name: 'store', env });
+  const readKeys: number[] = [];
+  const txn: typeof client.txn = (request, options) => {
+    if (options?.isReadOnly === true) readKeys.push(request.success?.length ?? 0);
+    return client.txn(request, options);
+  };
+  const peek: typeof server.peek = (key, end) => (end === 'on disk'.length ? undefined : server.peek(key, end));
+  const kv = storeOn({ ...client, txn }, { env, close: () => client.close(), peek });
+  const at = await kv.set('a', 'old');
+  await kv.setMany(Object.entries({ a: '1', b: '2', 'on disk': '3' }));
+  assert.deepEqual([await kv.getMany(['b', 'absent', 'a', 'b']), readKeys], [['2', undefined, '1', '2'], []]);
+  assert.deepEqual([await kv.getMany(new Set(['a', 'on disk', 'b']).values()), readKeys], [['1', '3', '2'], [3]]);
+  assert.deepEqual(await kv.getMany(['a', 'b'], { at }), ['old', undefined]);
+  await kv.close();
+  testEnv.time.close();
+});

@@ -15,6 +15,8 @@ const READ_OPTIONS: OptionNames<ReadOptions> = { at: true, signal: true };
 const NO_OPTIONS: ReadOptions = {};
 /** The default limit of etcd and DistroKV on the operations of a transaction. */
 export const MAX_TXN_OPS = 128;
+/** Bounds the lookups that `getMany` makes without letting the event loop turn. */
+const MAX_PEEKED_KEYS = 1000;
 
 /**
  * This is deliberately not an async function. An already resolved promise costs half as much, which is a large share of
@@ -39,9 +41,24 @@ function getFromServer<V, K>(ns: Namespace<V, K>, key: K, options: ReadOptions):
 export async function getMany<V, K>(ns: Namespace<V, K>, keys: Iterable<K>, options: ReadOptions): Promise<(V | undefined)[]> {
   const { at } = checkOptions('getMany', options, READ_OPTIONS);
   if (typeof keys === 'string') throw new TypeError('getMany: expected an array of keys, got a string');
-  const fullKeys = Array.from(keys, (key) => ns.encodeKey(key));
+  const wanted = Array.from(keys);
+  const peeked = at === undefined && wanted.length <= MAX_PEEKED_KEYS ? peekAll(ns, wanted, options) : undefined;
+  if (peeked !== undefined) return peeked;
+  const fullKeys = wanted.map((key) => ns.encodeKey(key));
   const pairs = await readKeys(ns.session, fullKeys, at === undefined ? 0 : checkRevision(at), options);
   return pairs.map((pair) => pair && ns.decodeValue(pair));
+}
+
+/** Returns undefined unless every key can be read from memory. The lookups are synchronous, and so they see one revision. */
+function peekAll<V, K>(ns: Namespace<V, K>, keys: readonly K[], { signal }: Call): (V | undefined)[] | undefined {
+  ns.session.throwIfStopped(signal);
+  const values: (V | undefined)[] = [];
+  for (const key of keys) {
+    const peeked = ns.peek(key, signal);
+    if (peeked === undefined) return undefined;
+    values.push(peeked === 'absent' ? undefined : ns.decodePeeked(key, peeked));
+  }
+  return values;
 }
 
 /** Reads any number of keys at one revision, where 0 means the current one. */
