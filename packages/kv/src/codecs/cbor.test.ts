@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hex, seededRandom } from '@distrokv/base';
+import { encode } from 'cborg/extended';
 import fc from 'fast-check';
 import { cbor } from './cbor.ts';
 import { isEnclosed } from './codec.ts';
@@ -21,6 +22,12 @@ test('each type has its registered tag, and is read back as it was', () => {
     [{ b: [null, Number.NaN], a: undefined }, 'a2616282f6f97e006161f7'],
   ];
   for (const [value, stored] of cases) assert.deepEqual([hex(codec.encode(value)), roundTrip(value)], [stored, value]);
+});
+
+test('the other types are stored as the library stores them', () => {
+  const arrays = [Uint8ClampedArray, Int8Array, Uint16Array, Int16Array, Uint32Array, Int32Array, Float32Array, Float64Array];
+  for (const value of [-0, /a/gu, BigUint64Array.of(1n), BigInt64Array.of(-1n), ...arrays.map((Type) => Type.of(1, 2))])
+    assert.deepEqual([hex(codec.encode(value)), roundTrip(value)], [hex(encode(value)), value]);
 });
 
 test('a date keeps its millisecond', () => {
