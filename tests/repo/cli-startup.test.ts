@@ -17,12 +17,12 @@ function loadedBy(entry: string): { files: string[]; modules: ReadonlySet<string
   return { files: [...files].sort(), modules };
 }
 
-test('a client command loads five files at startup, and no TLS, crypto or HTTP module', () => {
+test('a client command loads five files at startup, and none of the slow modules of Node', () => {
   const { files, modules } = loadedBy('main.js');
   assert.deepEqual(files, ['main.js', 'part-client.js', 'part-commands.js', 'part-env.js', 'part-rolldown-runtime.js']);
   assert.ok(modules.has('fs'));
   assert.deepEqual(
-    [...modules].filter((name) => /^(tls|crypto|https?|http2|worker_threads|inspector)$/.test(name)),
+    [...modules].filter((name) => /^(tls|crypto|https?|http2|worker_threads|inspector|child_process|perf_hooks|v8|os)$/.test(name)),
     [],
   );
 });

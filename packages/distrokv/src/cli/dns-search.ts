@@ -1,7 +1,6 @@
 // The search list of resolv.conf(5) for SRV lookups. Node applies it only to address lookups, while Go's resolver, and
 // so etcd, applies it to every query. Kubernetes depends on it: "kv.prod.svc" stands for "kv.prod.svc.cluster.local".
 import { readFile } from 'node:fs/promises';
-import { hostname } from 'node:os';
 import type { Host } from './host.ts';
 
 export interface SearchRules {
@@ -28,7 +27,7 @@ export function parseResolvConf(text: string, hostName: string): SearchRules {
 
 /** This machine's rules. Windows has no such file. */
 export async function readSearchRules(): Promise<SearchRules> {
-  return parseResolvConf(await readFile('/etc/resolv.conf', 'utf8').catch(() => ''), hostname());
+  return parseResolvConf(await readFile('/etc/resolv.conf', 'utf8').catch(() => ''), process.getBuiltinModule('node:os').hostname());
 }
 
 /** The names to query, in order. A name that ends in a dot is absolute. */

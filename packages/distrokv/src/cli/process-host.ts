@@ -1,17 +1,14 @@
 // Implements `Host` for the real process: standard streams, signals, and the IPC channel to a parent.
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fstatSync, writeSync } from 'node:fs';
-import { performance } from 'node:perf_hooks';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { isatty } from 'node:tty';
-import { setFlagsFromString } from 'node:v8';
 import { deferred } from '@distrokv/base';
 import { STOP_PATIENCE } from './command-env.ts';
 import { gcFlags } from './runtime/gc-flags.ts';
 import { endProcess } from './end-process.ts';
 import { CommandError, exitCodes, usage } from './errors.ts';
-import { collectAbove, collectWhenIdle, tuneHeapGrowth } from './runtime/gc-scheduler.ts';
+import { collectAbove, collectWhenIdle, setV8Flag, tuneHeapGrowth } from './runtime/gc-scheduler.ts';
 import type { Host, Input, Output, StopListener } from './host.ts';
 import { linesOf } from './lines.ts';
 import { forTerminal } from './output/terminal.ts';
@@ -29,6 +26,9 @@ const resetSemiSpaceFlags = ['--min-semi-space-size=0', '--max-semi-space-size=0
 
 /** A server that has stopped must exit even if nothing reads its log. */
 const logFlushMs = 2000;
+
+/** `performance` would load eight modules of Node at the start of every command. */
+const nowMs = (): number => process.uptime() * 1000;
 
 export interface ProcessHost extends Host {
   /**
@@ -66,7 +66,7 @@ export function createProcessHost(): ProcessHost {
     },
     enterServerMode(onCrash, memoryLimitBytes = Infinity) {
       isServer = true;
-      for (const flag of resetSemiSpaceFlags) setFlagsFromString(flag);
+      for (const flag of resetSemiSpaceFlags) setV8Flag(flag);
       collectWhenIdle();
       if (memoryLimitBytes < Infinity) collectAbove(memoryLimitBytes);
       const crash = (error: unknown): void => {
@@ -79,7 +79,7 @@ export function createProcessHost(): ProcessHost {
     tuneGc(memoryLimitBytes = Infinity) {
       // Node (22.10 and later) would write its compile cache only at exit, which a server that is killed never reaches.
       (process.getBuiltinModule('node:module') as { flushCompileCache?: () => void }).flushCompileCache?.();
-      for (const flag of gcFlags(process.versions.v8, memoryLimitBytes)) setFlagsFromString(flag);
+      for (const flag of gcFlags(process.versions.v8, memoryLimitBytes)) setV8Flag(flag);
       tuneHeapGrowth(memoryLimitBytes);
     },
     onStopRequest: (listener, options) =>
@@ -96,7 +96,7 @@ export function createProcessHost(): ProcessHost {
       const [{ resolveSrv }, { readSearchRules, searchSrv }] = await Promise.all([import('node:dns/promises'), import('./dns-search.ts')]);
       return searchSrv(resolveSrv, name, await readSearchRules());
     },
-    nowMs: () => performance.now(),
+    nowMs,
     async exit(code) {
       if (isServer) setTimeout(() => void endProcess(code), logFlushMs);
       // A command waits for its reader however long that takes, unless it is told to stop.
@@ -177,7 +177,7 @@ function runProgram(
   stdio: 'inherit' | 'ignore' = 'inherit',
 ): Promise<number> {
   return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio, env: { ...process.env, ...variables } });
+    const child = process.getBuiltinModule('node:child_process').spawn(program, args, { stdio, env: { ...process.env, ...variables } });
     child.once('error', (error) => reject(new CommandError('failed', `${program}: ${error.message}`, { cause: error })));
     child.once('exit', (code) => resolve(code ?? 1));
   });
@@ -197,9 +197,9 @@ function onStopRequest(needsParent: boolean, listener: StopListener): void {
   let firstAtMs: number | undefined;
   const request = (reason: string): void => {
     if (firstAtMs === undefined) {
-      firstAtMs = performance.now();
+      firstAtMs = nowMs();
       listener(reason);
-    } else if (performance.now() - firstAtMs > duplicateSignalMs) {
+    } else if (nowMs() - firstAtMs > duplicateSignalMs) {
       void endProcess(1);
     }
   };

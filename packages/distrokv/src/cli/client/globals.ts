@@ -158,7 +158,7 @@ export async function withClient<T>(
   work: (client: Client, format: Format) => Promise<T>,
 ): Promise<T> {
   const format = await loadFormat(globals.format ?? fallback, globals);
-  await using client = createClient(await readConnection(globals));
+  await using client = createClient({ ...(await readConnection(globals)), sharesBuffers: true });
   return await work(client, format);
 }
 

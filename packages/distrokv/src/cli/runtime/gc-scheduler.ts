@@ -11,10 +11,14 @@
 //
 // A forced collection blocks the event loop, so no policy runs one when the heap is large.
 
-import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { heapGrowthFlags } from './gc-flags.ts';
 import { LOW_MEMORY_BYTES } from './runtime-flags.ts';
+
+/** Only a server needs `node:v8`, which is slow to load. */
+export function setV8Flag(flag: string): void {
+  process.getBuiltinModule('node:v8').setFlagsFromString(flag);
+}
 
 const IDLE_CHECK_PERIOD_MS = 10_000;
 const MAX_LIMIT_PERIOD_MS = 300;
@@ -160,7 +164,7 @@ export function collectWhenIdle(): void {
 /** Runs `growthTuner` for the lifetime of the process. */
 export function tuneHeapGrowth(limitBytes: number): void {
   const collections = countFullCollections();
-  const check = growthTuner({ collections, rss: () => process.memoryUsage.rss(), setFlag: setFlagsFromString }, limitBytes);
+  const check = growthTuner({ collections, rss: () => process.memoryUsage.rss(), setFlag: setV8Flag }, limitBytes);
   setInterval(() => ignoreFdExhaustion(check), GROWTH_PERIOD_MS).unref();
 }
 
@@ -231,6 +235,6 @@ export function ignoreFdExhaustion(check: () => void): void {
  * flag, such as Bun, the function does nothing.
  */
 function exposeGc(): NonNullable<typeof globalThis.gc> {
-  setFlagsFromString('--expose-gc');
+  setV8Flag('--expose-gc');
   return runInNewContext('globalThis.gc ?? (() => {})') as NonNullable<typeof globalThis.gc>;
 }
