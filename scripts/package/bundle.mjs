@@ -30,6 +30,8 @@ const chunks = {
   ],
   client: [
     ...['http2', 'grpc/client', 'proto', 'client', ...within('distrokv', ['open', 'version'])],
+    // A member needs no other module of `pictures`, and so need not load that chunk.
+    'pictures/problems',
     ...except(within('proto/generated', ['descriptors', ...memberProtocols])),
   ],
   commands: [

@@ -153,6 +153,7 @@ test('an embedded store loads no code for ports, peers, backups, repairs or CBOR
     'tools/repair',
     'descriptors',
     'codecs/cbor',
+    'health-summary',
   ];
   for (const name of unused) {
     const comment = new RegExp(`^// packages/.*/${name}\\b.*`, 'm');
