@@ -56,7 +56,7 @@ export function evaluateCompare(context: CompareContext, compare: pb.Compare): W
   if (compare.rangeEnd.length > 0) return evaluateCompareInSteps(context, compare);
   const head = context.headOf?.(compare.key);
   if (head?.version === 0) return matchesMissingKey(compare);
-  if (head && needsOnlyMetadata(compare)) return matches(compare, head, 0);
+  if (head && compare.target !== pb.CompareTarget.VALUE) return matches(compare, head, head.modRevision);
   const found = pointReadsFor(compare, context.kv).peek(compare.key, context.at);
   if (found === undefined) return matchesMissingKey(compare);
   if (found === 'unread' || found.end - found.start >= LARGE_VALUE_BYTES) return evaluateCompareInSteps(context, compare);
@@ -66,11 +66,6 @@ export function evaluateCompare(context: CompareContext, compare: pb.Compare): W
 /** Only a compare of values reads a separated value. */
 function pointReadsFor({ target }: pb.Compare, kv: Keyspace): PointReads {
   return target === pb.CompareTarget.VALUE ? kv : kv.prefixes;
-}
-
-/** Returns whether the record header suffices, because the compare needs neither the value nor the mod revision. */
-function needsOnlyMetadata({ target }: pb.Compare): boolean {
-  return target === pb.CompareTarget.VERSION || target === pb.CompareTarget.CREATE || target === pb.CompareTarget.LEASE;
 }
 
 function* evaluateKey({ kv, at, nonBlocking }: CompareContext, compare: pb.Compare, key: Uint8Array): Steps<boolean | undefined> {

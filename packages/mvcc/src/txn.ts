@@ -44,18 +44,19 @@ const NO_NESTED_PATHS: readonly TxnPath[] = [];
 export function choosePath(context: CompareContext, request: pb.TxnRequest): Work<TxnPath> {
   const { compare, success, failure } = request;
   let outcome: Work<boolean> = true;
-  for (let i = 0; outcome === true && i < compare.length; i++) outcome = evaluateCompare(context, compare[i] as pb.Compare);
+  let next = 0;
+  while (outcome === true && next < compare.length) outcome = evaluateCompare(context, compare[next++] as pb.Compare);
   const ops = outcome === true ? success : failure;
-  if (isSteps(outcome) || ops.some(isTxn)) return choosePathInSteps(context, request);
+  if (isSteps(outcome) || ops.some(isTxn)) return choosePathInSteps(context, request, outcome, next);
   return { succeeded: outcome, ops, nested: NO_NESTED_PATHS };
 }
 
-function* choosePathInSteps(context: CompareContext, request: pb.TxnRequest): Steps<TxnPath> {
-  let succeeded = true;
-  for (const compare of request.compare) {
-    const outcome = evaluateCompare(context, compare);
+/** `soFar` is the outcome of the compares before the position `next`. */
+function* choosePathInSteps(context: CompareContext, request: pb.TxnRequest, soFar: Work<boolean>, next: number): Steps<TxnPath> {
+  let succeeded = isSteps(soFar) ? yield* soFar : soFar;
+  for (let i = next; succeeded && i < request.compare.length; i++) {
+    const outcome = evaluateCompare(context, request.compare[i] as pb.Compare);
     succeeded = isSteps(outcome) ? yield* outcome : outcome;
-    if (!succeeded) break;
   }
   const ops = succeeded ? request.success : request.failure;
   const nested: TxnPath[] = [];

@@ -9,7 +9,7 @@ import { equalBytes, messageOf, quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
 import { KvError, throwAfterEffect } from '../errors.ts';
-import { commit } from '../spaces/commit.ts';
+import { type Condition, commit } from '../spaces/commit.ts';
 import { MAX_TXN_OPS, type Stored, readLatest } from '../spaces/reads.ts';
 import type { DeclaredIndex } from './declared-index.ts';
 import { IndexError } from './index-error.ts';
@@ -118,7 +118,8 @@ export class Backfill<V, K> {
   /** Returns the conflict with a concurrent write, if there is one. */
   async #attempt(changes: readonly RecordChange[], how: Omit<Fill<V>, 'indexes'>, call: Call): Promise<KvError | undefined> {
     const { fill, rewriteAt, onCommit } = this.#options;
-    const { conditions, writes, duplicate } = await planChanges(this.#table, this.#view, changes, call, { indexes: fill, ...how });
+    const { writes, duplicate, ...plan } = await planChanges(this.#table, this.#view, changes, call, { indexes: fill, ...how });
+    const conditions = changes.length === 1 ? plan.conditions : undiagnosed(plan.conditions);
     const move = duplicate === undefined ? rewriteAt?.moveAfter((changes.at(-1) as RecordChange).key) : undefined;
     const [allConditions, allWrites] =
       move === undefined
@@ -145,6 +146,11 @@ export class Backfill<V, K> {
     const value = this.#table.rewritten(old);
     return { key, old, write: equalBytes(value, old.value) ? undefined : { key, value, expiry: keptExpiry(old) } };
   }
+}
+
+/** A group that fails is split whichever record has changed, so only the definition, which comes first, needs its own diagnosis. */
+function undiagnosed([definition, first, ...rest]: readonly Condition[]): Condition[] {
+  return [definition as Condition, { ...(first as Condition), alsoCompares: rest.map(({ compare }) => compare) }];
 }
 
 /** Returns whether a record is at fault, so that trying again cannot help. */

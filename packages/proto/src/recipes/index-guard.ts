@@ -99,10 +99,16 @@ function inBranch(
   changes: readonly keyspb.KeyChange[],
   lookUp: IndexedLookup,
 ): Names {
+  const unlessCompared: IndexedLookup = (bytes, start, end) => {
+    const name = lookUp(bytes, start, end);
+    if (name === undefined) return undefined;
+    for (const { key, rangeEnd } of compares) if (rangeEnd.length === 0 && isDefinitionOf(name, key)) return undefined;
+    return name;
+  };
   let touched = NONE;
-  for (const { request } of ops) touched = touchedBy(request, lookUp, touched);
-  for (const { key } of changes) touched = bypassedByKey(key, 0, key.length, lookUp, touched);
-  return touched.length === 0 ? NONE : touched.filter((name) => !isAllowed(name, compares, ops));
+  for (const { request } of ops) touched = touchedBy(request, unlessCompared, touched);
+  for (const { key } of changes) touched = bypassedByKey(key, 0, key.length, unlessCompared, touched);
+  return touched.length === 0 ? NONE : touched.filter((name) => !isEmptied(name, ops));
 }
 
 function touchedBy(op: pb.RequestOp['request'], lookUp: IndexedLookup, known: Names): Names {
@@ -126,16 +132,17 @@ function touchedByRange(range: pb.DeleteRangeRequest, lookUp: IndexedLookup): Na
   });
 }
 
+function isDefinitionOf(name: Uint8Array, key: Uint8Array): boolean {
+  return key.length === name.length + STATE.length && isDefinitionKey(key) && occursAt(name, key, 0);
+}
+
 /** A space without a definition is not indexed, and one without records and entries has the right indexes. */
-function isAllowed(name: Uint8Array, compares: readonly pb.Compare[], ops: readonly pb.RequestOp[]): boolean {
-  const isDefinition = (key: Uint8Array): boolean =>
-    key.length === name.length + STATE.length && isDefinitionKey(key) && occursAt(name, key, 0);
-  if (compares.some(({ key, rangeEnd }) => rangeEnd.length === 0 && isDefinition(key))) return true;
+function isEmptied(name: Uint8Array, ops: readonly pb.RequestOp[]): boolean {
   const deletes = ops.flatMap(({ request }) => (request?.case === 'requestDeleteRange' ? request.value : []));
   const definition = definitionKeyOf(name);
   const isDeleted = (span: Span): boolean => deletes.some((range) => covers(range, span));
   return (
-    deletes.some((range) => (range.rangeEnd.length === 0 ? isDefinition(range.key) : contains(range, definition))) ||
+    deletes.some((range) => (range.rangeEnd.length === 0 ? isDefinitionOf(name, range.key) : contains(range, definition))) ||
     (isDeleted(spanOf(name, RECORDS)) && isDeleted(spanOf(name, ENTRIES)))
   );
 }

@@ -93,8 +93,9 @@ export class Transactions {
     const { request } = txn;
     const first = firstOfBatch(request);
     // A single member needs no read barrier, so it tries the read directly. Predicting the branch first would double
-    // the cost.
-    if (first === undefined && replica.isCurrent && hasOnlyPointCompares(request)) return this.#readOrPropose(txn);
+    // the cost. With more compares, a prediction is cheaper, because applying them then finds their keys in the cache.
+    if (first === undefined && replica.isCurrent && request.compare.length < 2 && hasOnlyPointCompares(request))
+      return this.#readOrPropose(txn);
     const prediction = store.reads.wouldOnlyRead(first ?? request);
     return typeof prediction === 'boolean'
       ? this.#dispatch(txn, prediction)
