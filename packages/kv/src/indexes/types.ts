@@ -138,7 +138,8 @@ export interface Index<V, K, X> {
   /** Lists the records whose index key is `key`, or lies within the bounds. A record appears once for each such key. */
   list(options?: { readonly key?: X } & ListOptions<X>): PagedListing<[K, V]>;
   /**
-   * Returns the number of results that `list` would have. It reads the entries, and only those records that have a TTL.
+   * Returns the number of results that `list` would have. A repeated count is fast, except on etcd, with `at`, or if a record in the
+   * range has a TTL.
    */
   count(options?: { readonly key?: X } & Bounds<X> & { readonly at?: number | undefined } & Call): Promise<number>;
   /**
