@@ -47,10 +47,7 @@ test('a snapshot round trip from DistroKV to etcd and back loses and changes not
   assert.ok(expected.length > 0.8 * OPERATIONS, `only ${expected.length} lines`);
 
   const snapshot = join(ours.directory, 'copy.db');
-  assert.match(
-    await distrokv('snapshot', 'save', snapshot, '--endpoints', endpoint),
-    /^Snapshot saved at .*copy\.db\nSnapshot format of etcd 3\.\d+\.0\n$/,
-  );
+  assert.match(await distrokv('snapshot', 'save', snapshot, '--endpoints', endpoint), /^Snapshot saved at .*copy\.db\n$/);
   const [hash, revision] = (await distrokv('snapshot', 'status', snapshot)).split(', ');
   const status = (await etcdSnapshot('status', snapshot)).trim().split(', ');
   assert.deepEqual(status.slice(0, 2), [hash, revision]);

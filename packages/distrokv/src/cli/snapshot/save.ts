@@ -13,12 +13,10 @@ const SILENCE_MS = 60_000;
 export async function runSave(host: Host, globals: Globals, path: string): Promise<void> {
   const { fs, timers } = commandEnv(host);
   if (await isDirectory(fs, path)) throw usage(`${path} is a directory; specify a file name`);
-  let version = '';
   let receivedBytes = 0;
   await withProgress(host, timers, `${path} was not written`, async (onProgress, signal) => {
     async function* chunks(): ReturnType<typeof snapshot> {
       for await (const chunk of snapshot({ ...(await readConnection(globals)), signal })) {
-        ({ version } = chunk);
         receivedBytes += chunk.blob.length;
         yield chunk;
         await onProgress(receivedBytes / (receivedBytes + chunk.remainingBytes));
@@ -29,7 +27,7 @@ export async function runSave(host: Host, globals: Globals, path: string): Promi
     });
     await writeSnapshotFile(fs, path, `${path}.part`, chunks()).finally(() => silence.cancel());
   });
-  host.stdout.write(`Snapshot saved at ${path}\n${version === '' ? '' : `Snapshot format of etcd ${version}\n`}`);
+  host.stdout.write(`Snapshot saved at ${path}\n`);
 }
 
 async function isDirectory(fs: FileSystem, path: string): Promise<boolean> {
