@@ -107,6 +107,21 @@ test('three members of the previous release survive a rolling upgrade and a roll
   await client.close();
 });
 
+test('a purge is refused while a member of the previous release runs, and discards no history', async (t) => {
+  const released = releasedProgram(previousRelease);
+  if ('missing' in released) return t.skip(released.missing);
+  await using cluster = await TestCluster.start(2, [], 0, released.program);
+  await using client = createClient({ endpoints: [cluster.endpoint(0)], requestTimeoutMs: 60_000 });
+  const revision = (await client.put('key', 'old')).header?.revision ?? 0;
+  await client.put('key', 'new');
+  await assert.rejects(client.purge(), /this server cannot purge/);
+  await cluster.kill(0, 'SIGTERM');
+  cluster.program = distrokv;
+  await cluster.launch(0).waitForOutput(READY);
+  await assert.rejects(client.purge(), /the purge cannot begin on member .*, because it must be upgraded first/);
+  assert.equal((await client.get('key', { revision })).count, 1);
+});
+
 test('with a members file and its secret, a held upgrade rolls back, and a finished one closes the peer port', async (t) => {
   const released = releasedProgram(previousRelease);
   if ('missing' in released) return t.skip(released.missing);

@@ -3,22 +3,34 @@
 // The jobs of a group run in the order of their create revisions, and then in that of their keys. A copy has other revisions,
 // so it must create the jobs in the order of the source, and may give two of them one revision only if their keys ascend.
 import { compareBytes, fromUtf8 } from '@distrokv/base';
-import { QueueKeys, REQUEUED_TURN } from './queue-keys.ts';
+import { type GroupPlace, QueueKeys, REQUEUED_TURN } from './queue-keys.ts';
 
 const JOBS_FOLDER = '/todo/';
+
+export interface GroupedJob {
+  readonly queue: string;
+  readonly id: string;
+  readonly group: GroupPlace;
+}
+
+/** Returns undefined unless this is the `todo/` key of a job of a group, in any queue. */
+export function readGroupedJob(key: Uint8Array): GroupedJob | undefined {
+  const text = fromUtf8(key);
+  for (let at = text.indexOf(JOBS_FOLDER); at >= 0; at = text.indexOf(JOBS_FOLDER, at + 1)) {
+    const queue = text.slice(0, at);
+    const job = new QueueKeys(queue).readTodo(key);
+    if (job?.group !== undefined) return { queue, id: job.id, group: job.group };
+  }
+  return undefined;
+}
 
 /**
  * Identifies the queue and the group of a job whose place depends on its create revision. Returns undefined for any other key,
  * including that of a requeued job, which is always first.
  */
 export function groupOfKey(key: Uint8Array): string | undefined {
-  const text = fromUtf8(key);
-  for (let at = text.indexOf(JOBS_FOLDER); at >= 0; at = text.indexOf(JOBS_FOLDER, at + 1)) {
-    const queue = text.slice(0, at);
-    const group = new QueueKeys(queue).readTodo(key)?.group;
-    if (group !== undefined) return group.turn === REQUEUED_TURN ? undefined : JSON.stringify([queue, group.name]);
-  }
-  return undefined;
+  const job = readGroupedJob(key);
+  return job === undefined || job.group.turn === REQUEUED_TURN ? undefined : JSON.stringify([job.queue, job.group.name]);
 }
 
 /** The grouped jobs among the keys that one transaction is going to create. */

@@ -14,6 +14,7 @@ import type { Host } from '../host.ts';
 import type { IndexFlags } from '../indexes/flag.ts';
 import { type IndexGate, withGate } from '../indexes/index-gate.ts';
 import { loadFormat } from '../output/format.ts';
+import { LiveGroups } from '../transfer/live-groups.ts';
 import { type PointFlags, type Source, parseRestorePoint, openSource, planFor, withRebuiltStore } from './source.ts';
 
 export interface KeyFlags extends PointFlags, IndexFlags {
@@ -52,6 +53,10 @@ export async function runBackupPut(host: Host, globals: Globals, args: KeyArgume
       await using store = storeOn(client, { env, close: async () => undefined });
       await using writer = new KeyWriter(gate, store.space(EMPTY, rawBytes, rawBytes), flags.dropLeases === true);
       const range = keyRange(textToBytes(args.key), flags);
+      const groups = new LiveGroups(client);
+      await forEachStorePage(env, directory, range, async (kvs) => {
+        for (const { key, createRevision } of kvs) await groups.check(key, createRevision);
+      });
       await forEachStorePage(env, directory, range, (kvs, expiresAtMs) => writer.write(kvs, expiresAtMs), timeMs);
       await writer.finish();
       return writer.counts;

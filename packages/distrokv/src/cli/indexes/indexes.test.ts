@@ -160,6 +160,33 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
     assert.ok((await copy.entry('expiring')).expires !== undefined);
   });
 
+  test('a mirror that follows a first migration stops if the destination has records of its own', async () => {
+    const endpoint = remote?.endpoint ?? '';
+    await using target = await connect(endpoint, { requestTimeout: '50s' });
+    const [users, copy] = [usersIn(kv, 'later/users/'), usersIn(target, 'later/users/')];
+    const [plain, plainCopy] = [kv.space('later/users/', json<User>()), target.space('later/users/', json<User>())];
+    await plain.setMany(['a', 'c', 'e'].map((id) => [id, user(`${id}@`)]));
+    await plainCopy.set('d', user('a@'));
+    const first = start(['make-mirror', endpoint, '--prefix', 'later/']);
+    await waitUntil(async () => (await plainCopy.count()) === 4);
+    await users.migrate();
+    await users.set('c', user('changed@'));
+    assert.equal(await first.code, 1);
+    const [, revision] = /own record "later\/users\/d".* resume with --rev (\d+)/.exec(first.host.err) ?? assert.fail(first.host.err);
+    assert.equal(await target.get('later/users.index/state'), undefined);
+
+    const resume = ['make-mirror', endpoint, '--prefix', 'later/', `--rev=${revision}`];
+    await plainCopy.delete('d');
+    await plainCopy.set('c', user('edited@'));
+    await fails(resume, /own record "later\/users\/c"/);
+    await plainCopy.set('c', user('c@'));
+    const { host, code } = start(resume);
+    await waitUntil(async () => host.err.includes('Error') || (await plainCopy.get('c'))?.email === 'changed@');
+    host.requestStop('enough');
+    assert.equal(await code, 0, host.err);
+    assert.deepEqual(await copy.verify(), { ...CLEAN, records: 3 });
+  });
+
   test('after a rollback the previous build works unchanged, and the newer one can be deployed again', async () => {
     const users = await filled(kv, 'shop/users/');
     const next = indexed(kv.space('shop/users/', json<User>()), { version: 2, indexes: RANKED });

@@ -1,11 +1,13 @@
 // Knows the indexed spaces that `make-mirror` copies whole: with their definitions and their entries, which then stay right.
 //
 // That holds only if the destination has no records of its own in the space. A full copy deletes nothing, so those of an
-// earlier run count as its own too.
-import { concatBytes, equalBytes, hex, quote, utf8 } from '@distrokv/base';
+// earlier run count as its own too. With `--rev`, the user states that the destination is a copy as of that revision.
+import { compareBytes, concatBytes, equalBytes, hex, quote, utf8 } from '@distrokv/base';
 import type { Client, etcdserverpb as pb } from '@distrokv/client';
 import { definitionKeyOf, isGuarding, nameInDefinitionKey, recordsPrefixOf } from '@distrokv/proto';
 import { CommandError } from '../errors.ts';
+import { pairsWithPrefix } from './mirror-pages.ts';
+import type { Change } from './mirror-writer.ts';
 
 interface Side {
   readonly client: Client;
@@ -13,8 +15,8 @@ interface Side {
 }
 
 export class MirroredIndexes {
-  /** Whether the full copy is under way. */
-  isCopying = false;
+  /** A run either begins with a full copy and then follows the source, or resumes an earlier run. */
+  phase: 'copying' | 'following' | 'resumed' = 'copying';
   readonly #source: Side;
   readonly #target: Side;
   /** Their names at the destination, in hexadecimal. The source may have deleted a space whose changes are still to be copied. */
@@ -25,24 +27,40 @@ export class MirroredIndexes {
     this.#target = target;
   }
 
-  /** Must get the operations of each transaction before it is sent. A definition sorts before the records of its space. */
-  async note(operations: readonly pb.RequestOp[]): Promise<void> {
+  /** Must get the operations of each transaction of the full copy before it is sent. A definition sorts before the records of its space. */
+  async noteCopied(operations: readonly pb.RequestOp[]): Promise<void> {
     for (const { request } of operations) {
-      if (request?.case !== 'requestPut') continue;
-      const name = nameInDefinitionKey(request.value.key);
-      if (name === undefined || !this.#covers(name) || this.#known.has(hex(name))) continue;
-      if (this.isCopying && isGuarding(request.value.value)) await this.#checkIsEmpty(name);
+      const name = request?.case === 'requestPut' ? this.#definedBy(request.value) : undefined;
+      if (name === undefined || this.#known.has(hex(name))) continue;
+      await this.#checkIsEmpty(name);
       this.#known.add(hex(name));
     }
+  }
+
+  /** Returns the names of the spaces to which these changes give a definition with indexes. */
+  namesDefinedBy(changes: readonly Change[]): Uint8Array[] {
+    return changes.flatMap((change) => this.#definedBy(change) ?? []);
+  }
+
+  /**
+   * Must be called before the definition that the source wrote at `revision` is copied, and after all earlier changes have been.
+   * Throws CommandError if the space gains indexes that would lack some of the destination's records.
+   */
+  async noteDefined(name: Uint8Array, revision: number): Promise<void> {
+    const [definition] = (await this.#target.client.get(definitionKeyOf(name))).kvs;
+    const isIndexedCopy =
+      definition !== undefined && isGuarding(definition.value) && (this.phase === 'resumed' || this.#known.has(hex(name)));
+    if (!isIndexedCopy) await this.#checkIsCopy(name, revision);
+    this.#known.add(hex(name));
   }
 
   /** `name` is that of an indexed space at the destination. */
   async has(name: Uint8Array): Promise<boolean> {
     if (this.#known.has(hex(name))) return true;
-    if (!this.#covers(name)) return false;
-    const key = definitionKeyOf(concatBytes([this.#source.prefix, name.subarray(this.#target.prefix.length)]));
-    if ((await this.#source.client.get(key, { countOnly: true })).count === 0) return false;
-    if (this.isCopying) await this.#checkIsEmpty(name);
+    // A run that has copied everything has seen every definition, so this one is the destination's own.
+    if (this.phase === 'following' || !this.#covers(name)) return false;
+    if ((await this.#source.client.get(definitionKeyOf(this.#atSource(name)), { countOnly: true })).count === 0) return false;
+    if (this.phase === 'copying') await this.#checkIsEmpty(name);
     this.#known.add(hex(name));
     return true;
   }
@@ -55,6 +73,31 @@ export class MirroredIndexes {
       'failed',
       `the destination has records under ${quote(records)}, which the copied indexes would not match: pass --rev if an earlier run has printed one, or else delete the prefix ${own} there, and then ${quote(records)}`,
     );
+  }
+
+  /** Checks that each of the destination's records is one that the source had just then. */
+  async #checkIsCopy(name: Uint8Array, revision: number): Promise<void> {
+    const records = recordsPrefixOf(name);
+    const originals = pairsWithPrefix(this.#atSource(records), (key, page) => this.#source.client.get(key, { ...page, revision }));
+    for await (const record of pairsWithPrefix(records, (key, page) => this.#target.client.get(key, page))) {
+      const key = this.#atSource(record.key);
+      let original = (await originals.next()).value;
+      while (original && compareBytes(original.key, key) < 0) original = (await originals.next()).value;
+      if (original && equalBytes(original.key, key) && equalBytes(original.value, record.value)) continue;
+      throw new CommandError(
+        'failed',
+        `the source has given ${quote(this.#atSource(records))} indexes, which would not match the destination's own record ${quote(record.key)}: delete the destination's own records there, give any others the source's values, and resume with --rev ${revision}`,
+      );
+    }
+  }
+
+  #definedBy({ key, value }: Change): Uint8Array | undefined {
+    const name = nameInDefinitionKey(key);
+    return name !== undefined && value !== undefined && this.#covers(name) && isGuarding(value) ? name : undefined;
+  }
+
+  #atSource(key: Uint8Array): Uint8Array {
+    return concatBytes([this.#source.prefix, key.subarray(this.#target.prefix.length)]);
   }
 
   #covers(name: Uint8Array): boolean {

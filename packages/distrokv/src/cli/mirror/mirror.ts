@@ -17,7 +17,6 @@ import { pairsWithPrefix } from './mirror-pages.ts';
 import { type Change, MirrorWriter } from './mirror-writer.ts';
 import { stopSignal } from '../client/stop-signal.ts';
 
-/** Connection flags for the remote cluster. */
 /** The prefix of the flags for the remote cluster. */
 type Side = 'dest' | 'from';
 type Setting = 'Cacert' | 'Cert' | 'Key' | 'User' | 'Password' | 'InsecureTransport';
@@ -56,18 +55,19 @@ export async function runMirror(host: Host, globals: Globals, destination: strin
   const mirror: Mirror = new Mirror(host, source, signal, {
     prefix,
     newPrefix,
+    indexes,
     writer: new MirrorWriter(async (operations) => {
-      await mirror.retry(() => indexes.note(operations));
+      if (indexes.phase === 'copying') await mirror.retry(() => indexes.noteCopied(operations));
       return mirror.retry(() => fence.write(operations));
     }, gate.roomOf(maxOperations)),
   });
   const report = setInterval(() => host.stdout.write(`${mirror.written}\n`), REPORT_INTERVAL_MS);
   try {
     // As in etcdctl, starting at revision 1 means a full copy.
-    indexes.isCopying = startRevision <= 1;
-    if (indexes.isCopying) await mirror.copy(latest);
-    indexes.isCopying = false;
-    await mirror.follow(startRevision <= 1 ? latest + 1 : startRevision);
+    const isResumed = startRevision > 1;
+    if (!isResumed) await mirror.copy(latest);
+    indexes.phase = isResumed ? 'resumed' : 'following';
+    await mirror.follow(isResumed ? startRevision : latest + 1);
   } catch (error) {
     if (!signal.aborted) throw error;
   } finally {
@@ -113,6 +113,8 @@ interface Route {
   readonly prefix: Uint8Array;
   readonly newPrefix: Uint8Array;
   readonly writer: MirrorWriter;
+  /** Absent if the destination can have no keys of its own. */
+  readonly indexes?: MirroredIndexes;
 }
 
 export class Mirror {
@@ -153,7 +155,7 @@ export class Mirror {
     const { prefix, writer } = this.#route;
     const options = { prefix: true, startRevision, signal: this.#signal };
     for await (const { events } of this.#source.watch(prefix, options)) {
-      for (const revision of byRevision(events)) await writer.add(revision.map((event) => this.#changeOf(event)));
+      for (const revision of byRevision(events)) await this.#apply(revision);
       await writer.flush();
       this.revision = events.at(-1)?.kv?.modRevision ?? this.revision;
     }
@@ -168,6 +170,17 @@ export class Mirror {
         if (failures === 1) this.#host.stderr.write(`Waiting: ${formatError(error as ClientError)}\n`);
       },
     });
+  }
+
+  /** Adds the events of one revision to the writer. */
+  async #apply(events: readonly Event[]): Promise<void> {
+    const { indexes, writer } = this.#route;
+    const changes = events.map((event) => this.#changeOf(event));
+    for (const name of indexes?.namesDefinedBy(changes) ?? []) {
+      await writer.flush();
+      await this.retry(async () => indexes?.noteDefined(name, events[0]?.kv?.modRevision ?? 0));
+    }
+    await writer.add(changes);
   }
 
   #changeOf({ kv, type }: Event): Change {

@@ -3,10 +3,11 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { type Store, bytes, connect, createClient, open } from '../../index.ts';
+import { type Store, bytes, connect, createClient, open, text } from '../../index.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { type RealServer, startRealServer } from '../../test-support/real-server.ts';
 import { groupedKey, runGroup, sendInOrder } from '../../test-support/skewed-group.ts';
+import { waitUntil } from '../../test-support/wait-until.ts';
 import { runCommandLine } from '../program.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
@@ -63,6 +64,27 @@ describe('export and import', () => {
     await client.delete('q/', { prefix: true });
     assert.equal((await run(['import', '-'], out)).out, 'Imported 5 keys\n');
     assert.equal(await runGroup(client), 'cdaeb');
+  });
+
+  test('an import completes a group that it had begun, and refuses one that has moved on', { timeout }, async () => {
+    await using client = createClient({ endpoints: [server.endpoint] });
+    await sendInOrder(client, 'cab');
+    const { out } = await run(['export', 'q/']);
+    await client.delete(groupedKey('c'));
+    const refused = /^Error: the group "ada" of the queue "q" has moved on .*; nothing was written\n$/;
+    assert.match((await run(['import', '-'], out)).err, refused);
+    assert.equal(await runGroup(client), 'ab');
+
+    await sendInOrder(client, 'xc');
+    assert.equal((await run(['import', '-'], out)).out, 'Imported 3 keys\n');
+    assert.equal(await runGroup(client), 'xcab');
+
+    const queue = kv.queue('asleep', text, { steps: true });
+    await queue.send('', { id: 'first', group: 'ada' });
+    const before = await run(['export', 'asleep/']);
+    await using _worker = queue.work((_, job) => job.sleep('nap', '30d'));
+    await waitUntil(async () => (await queue.get('first'))?.waitingFor !== undefined);
+    assert.match((await run(['import', '-'], before.out)).err, /the group "ada" of the queue "asleep" has moved on/);
   });
 
   test('a bad or oversized line stops an import before anything is written', { timeout }, async () => {

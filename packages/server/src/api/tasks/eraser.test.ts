@@ -115,6 +115,30 @@ test('a purge refuses to begin without a member, and names it', async () => {
   await assert.rejects(beginPurge(t), /the purge cannot begin on member n3, because it does not respond/);
 });
 
+test('a purge rejects if the disk has no room to rewrite the files, and succeeds once it has', async () => {
+  const t = new BackupFixture();
+  await t.launch({}, 'n1', NO_BACKUP);
+  await plant(t);
+  const fs = t.members.diskOf('n1');
+  const revision = await beginPurge(t);
+  fs.capacityBytes = 0;
+  await assert.rejects(finishPurge(t, revision), /the purge is incomplete, because its disk has no space for a new log file/);
+  fs.capacityBytes = Infinity;
+  await t.advance(10_000);
+  // The flush of the log's entries succeeds, and the rewriting that follows it finds no room.
+  await plant(t);
+  let hasDeletedLog = false;
+  fs.onOperation = ({ kind, path }) => {
+    hasDeletedLog ||= kind === 'removeFile' && path.endsWith('.raftlog');
+    return hasDeletedLog && kind === 'write' && path.endsWith('.sst') ? 'no-space' : undefined;
+  };
+  await assert.rejects(purge(t), /the purge is incomplete, because it has too little disk space/);
+  fs.onOperation = undefined;
+  await t.advance(10_000);
+  await purge(t);
+  assert.deepEqual([await t.keys(), await leftIn(t)], ['kept', []]);
+});
+
 test('a store that has a backup is not purged without it', async () => {
   const t = new BackupFixture();
   await t.start();

@@ -1,0 +1,75 @@
+// Refuses to copy the jobs of a group into a store where that group has moved on, because they would run out of order.
+//
+// A copy creates the jobs that the destination lacks, and so places them behind those that it has. That keeps the order as long as the
+// destination has a leading part of the copied jobs, as an interrupted copy leaves it, and has them under the same keys.
+import { compareBytes, equalBytes, quote, utf8 } from '@distrokv/base';
+import type { Client } from '@distrokv/client';
+import { QueueKeys, REQUEUED_TURN, readGroupedJob } from '@distrokv/proto';
+import { CommandError } from '../errors.ts';
+import { pairsWithPrefix } from '../mirror/mirror-pages.ts';
+
+interface Place {
+  readonly order: number;
+  readonly key: Uint8Array;
+}
+
+interface LiveQueue {
+  /** The keys of its grouped jobs, by ID. Each worker of the queue holds as much. */
+  readonly jobs: Map<string, Uint8Array>;
+  /** For each group that has jobs, the first copied job that the destination lacks, and the last one that it has. */
+  readonly groups: Map<string, { firstAbsent?: Place; lastPresent?: Place }>;
+}
+
+export class LiveGroups {
+  readonly #client: Client;
+  readonly #queues = new Map<string, LiveQueue>();
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /**
+   * Takes each key of the copy, in any sequence, before any is written. The jobs of a group run by ascending `order`, and then by
+   * their keys. Throws CommandError if the copy would change that.
+   */
+  async check(key: Uint8Array, order: number): Promise<void> {
+    const job = readGroupedJob(key);
+    if (job === undefined) return;
+    const { jobs, groups } = this.#queues.get(job.queue) ?? (await this.#read(job.queue));
+    const liveKey = jobs.get(job.id);
+    if (liveKey !== undefined && !equalBytes(liveKey, key)) throw movedOn(job.queue, job.group.name);
+    const group = groups.get(job.group.name);
+    // A requeued job is the first of its group whenever it is created.
+    if (group === undefined || job.group.turn === REQUEUED_TURN) return;
+    const place = { order, key: Uint8Array.from(key) };
+    if (liveKey === undefined && (group.firstAbsent === undefined || isBefore(place, group.firstAbsent))) group.firstAbsent = place;
+    if (liveKey !== undefined && (group.lastPresent === undefined || isBefore(group.lastPresent, place))) group.lastPresent = place;
+    if (group.firstAbsent && group.lastPresent && isBefore(group.firstAbsent, group.lastPresent)) throw movedOn(job.queue, job.group.name);
+  }
+
+  async #read(name: string): Promise<LiveQueue> {
+    const [keys, queue]: [QueueKeys, LiveQueue] = [new QueueKeys(name, true), { jobs: new Map(), groups: new Map() }];
+    for (const lane of keys.groupLanes) {
+      const pairs = pairsWithPrefix(utf8(keys.lanePrefix(lane)), (key, page) => this.#client.get(key, { ...page, keysOnly: true }));
+      for await (const { key } of pairs) {
+        const job = keys.readTodo(key);
+        if (job?.group === undefined) continue;
+        queue.jobs.set(job.id, key);
+        queue.groups.set(job.group.name, {});
+      }
+    }
+    this.#queues.set(name, queue);
+    return queue;
+  }
+}
+
+function isBefore(a: Place, b: Place): boolean {
+  return (a.order - b.order || compareBytes(a.key, b.key)) < 0;
+}
+
+function movedOn(queue: string, group: string): CommandError {
+  return new CommandError(
+    'failed',
+    `the group ${quote(utf8(group))} of the queue ${quote(utf8(queue))} has moved on since this copy was made, so its jobs would run out of order: wait until that group is empty, or stop the workers and delete the prefix ${quote(utf8(`${queue}/`))}; nothing was written`,
+  );
+}
