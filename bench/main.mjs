@@ -26,6 +26,7 @@ const summaries = {
   throughput: 'requests per second under concurrent load, compared with etcd',
   kubernetes: 'pause of writes while a Helm release is resized, repaired, upgraded and restored',
   app: 'starts, listings and single calls of the TypeScript API, compared with SQLite and Redis',
+  breadth: 'every feature of the TypeScript API and the main commands, at two sizes, compared with SQLite, Redis and etcd',
   queue: 'jobs per second compared with BullMQ, the cost of a job after a million others, groups, and listings',
   mechanisms: 'CPU time saved by the row cache, cached counts and the HTTP fast path',
   engine: 'the storage engine, compared with LevelDB and LMDB',

@@ -10,13 +10,15 @@ const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 /** @param {string[]} args */
 const git = (...args) => execFileSync('git', args, { cwd: CHECKOUT, stdio: 'pipe', maxBuffer: 1 << 30 });
 
+/** Returns the command that starts a member of that commit. @param {string} revision */
+export const serverOfCommit = (revision) => [process.execPath, join(buildCommit(revision), 'bin/distrokv.mjs'), 'server'];
+
 /**
- * Returns the command that starts a member of that commit. The build is the commit's own, and is kept in .cache/bench/.
+ * Returns a directory with that commit, built. The build is the commit's own, and is kept in .cache/bench/.
  *
  * @param {string} revision
- * @returns {string[]}
  */
-export function serverOfCommit(revision) {
+export function buildCommit(revision) {
   const commit = hashOf(revision);
   const directory = join(CHECKOUT, '.cache/bench', `commit-${commit}`);
   const marker = join(directory, 'BUILT');
@@ -28,7 +30,7 @@ export function serverOfCommit(revision) {
     execFileSync('npm', ['run', 'build'], { cwd: directory, stdio: ['ignore', process.stderr, process.stderr] });
     fs.writeFileSync(marker, '');
   }
-  return [process.execPath, join(directory, 'bin/distrokv.mjs'), 'server'];
+  return directory;
 }
 
 /** @param {string} revision */

@@ -8,9 +8,9 @@ import { isListening } from './procfs.mjs';
 export const redisOption = command('command that starts Redis', ['redis-server']);
 
 /** Resolves when the server listens. The result has the `members` and `endpoints` of a cluster. Disposal kills it. */
-export async function startRedis(redisCommand) {
+export async function startRedis(redisCommand, directory) {
   await using cleanup = new AsyncDisposableStack();
-  const { path } = cleanup.use(temporaryDirectory());
+  const path = directory ?? cleanup.use(temporaryDirectory()).path;
   const port = await freePort();
   const settings = { bind: '127.0.0.1', port, dir: path, appendonly: 'yes', appendfsync: 'always', save: '' };
   const args = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)]);

@@ -107,6 +107,11 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     assert.match(bench('fleet --help'), /^Usage: npm run bench -- fleet [^]*\nOptions:\n {2}--/);
   });
 
+  test('the breadth benchmark pairs an embedded store with SQLite', () => {
+    const output = bench('breadth --stores open --keys 10000 --sizes large --rounds 1 --ms 1 --only ^(get|update)$');
+    for (const row of ['get', 'update']) assert.match(output, new RegExp(`^\\| ${row} +(\\| +[\\d.,]+ ){3}\\|$`, 'm'));
+  });
+
   test('the tables and the chart in the docs match the saved results', () => {
     bench('report --check');
   });

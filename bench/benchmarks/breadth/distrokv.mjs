@@ -1,0 +1,142 @@
+// The operations of the `breadth` benchmark on DistroKV, and the commands on etcd. A store lacks those that its users would not attempt.
+import { EventEmitter } from 'node:events';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { key, record, runCommand, runProgram, times } from './records.mjs';
+
+export async function openStore({ store, directory, server, packageDirectory }) {
+  const urlOf = (name) => pathToFileURL(createRequire(join(packageDirectory, 'package.json')).resolve(name)).href;
+  const importPart = (name) => import(urlOf(name));
+  const library = await importPart('distrokv');
+  const [data, snapshot, restored, backup, exported] = ['data', 'snapshot', 'restored', 'backup', 'export'].map((name) =>
+    join(directory, name),
+  );
+  const distrokv = (...args) => runCommand(process.execPath, join(packageDirectory, 'bin/distrokv.mjs'), ...args);
+
+  const [method, place, options] = { open: ['open', data, {}], guest: ['open', data, { shared: true }] }[store] ?? [
+    'connect',
+    server.endpoint,
+    {},
+  ];
+  const kv = await library[method](place, options);
+  const calls = typedCalls(kv, library, importPart);
+  const startWith = (more) => () =>
+    runProgram(`
+      const library = await import(${JSON.stringify(urlOf('distrokv'))});
+      const kv = await library.${method}(${JSON.stringify(place)}, ${JSON.stringify({ ...options, ...more })});
+      await kv.get('users/${key(1)}')`);
+  // An earlier commit may lack these features, which came in one release.
+  const later = (operations) => ('purge' in kv ? operations : {});
+
+  if (store === 'command' || store === 'etcd') {
+    const [online, offline] = store === 'etcd' ? ['etcdctl', 'etcdutl'].map((tool) => runCommand.bind(null, tool)) : [distrokv, distrokv];
+    const command = (...args) => online(...args, '--endpoints', server.endpoint, '--command-timeout', '10m');
+    return {
+      setMany: calls.setMany,
+      close: calls.close,
+      command,
+      saveSnapshot: () => command('snapshot', 'save', snapshot),
+      restoreSnapshot: () => offline('snapshot', 'restore', snapshot, '--data-dir', restored),
+    };
+  }
+  const common = { ...calls, start: startWith({}), ...later({ purge: () => kv.purge(), workflows: () => workflows(kv, library) }) };
+  if (store !== 'open') return common;
+  return {
+    ...common,
+    isEmbedded: true,
+    du: () => distrokv('du', '--data-dir', data),
+    saveSnapshot: () => kv.saveSnapshot(snapshot),
+    restoreSnapshot: () => distrokv('snapshot', 'restore', snapshot, '--data-dir', restored),
+    export: () => distrokv('export', 'users/', '-o', exported, '--data-dir', data),
+    createEmpty: async () => (await library.open(restored)).close(),
+    import: () => distrokv('import', exported, '--data-dir', restored),
+    backUp: async () => (await library.open(data, { backup: { to: backup } })).close(),
+    restoreBackup: () => distrokv('restore', backup, '--data-dir', restored),
+    ...later({
+      startReadOnly: startWith({ readOnly: true }),
+      rollBackIndexes: () => distrokv('index', 'rollback', 'users/', '--data-dir', data),
+    }),
+  };
+}
+
+function typedCalls(kv, { json, bytes, strict, indexed, sessionStore }, importPart) {
+  const [users, misc, expiring] = ['users/', 'misc/', 'ttl/'].map((prefix) => kv.space(prefix, json()));
+  const indexes = { email: { key: (user) => user.email, unique: true }, team: { key: (user) => user.team } };
+  const table = indexed(users, { version: 1, indexes });
+  const [jobs, delayed] = ['jobs', 'delayed'].map((name) => kv.queue(name, json()));
+  const sessions = sessionStore({ Store: EventEmitter }, kv);
+  const codecs = { bytes: () => bytes, strict, cbor: async () => (await importPart('distrokv/cbor')).cbor() };
+  return {
+    close: () => kv.close(),
+    get: (k) => users.get(k),
+    getMany: (keys) => users.getMany(keys),
+    setMany: (pairs) => users.setMany(pairs),
+    count: (prefix) => users.count({ prefix }),
+    scan: (reverse) => users.list({ reverse }),
+    keys: () => users.keys(),
+    search: (text) => users.search(text),
+    page: async (from, limit, reverse) => (await users.list({ [reverse ? 'lte' : 'gte']: from, limit, reverse }).page()).items,
+    live: (lt) => users.live({ lt }),
+    update: (k, change) => users.update(k, change),
+    increment: (k) => misc.increment(k),
+    clear: (gte) => users.clear({ gte }),
+    space: async (codec, schema) => kv.space(`${codec}/`, await codecs[codec](schema)),
+
+    setExpiring: (pairs, atMs) => expiring.setMany(pairs, { ttl: new Date(atMs) }),
+    async expire() {
+      // A count can time out on an earlier commit.
+      const countLeft = () => expiring.count({ lt: 'long' }).catch((error) => (error.code === 'no-answer' ? 1 : Promise.reject(error)));
+      while ((await countLeft()) > 0) await sleep(20);
+    },
+    async fanOut(watchers) {
+      const watches = times(watchers, () => misc.watch({ key: 'news' }));
+      const loops = watches.map((watch) => watch[Symbol.asyncIterator]());
+      await Promise.all(watches.map((watch) => watch.ready));
+      return () => Promise.all([...loops.map((loop) => loop.next()), misc.set('news', record(0))]);
+    },
+    lock: async (k) => (await kv.lock(`locks/${k}`)).release(),
+    semaphore: async (k, limit) => (await kv.semaphore(`slots/${k}`, limit)).release(),
+    rateLimit: (k, limit) => kv.rateLimit(`limits/${k}`, { limit, window: '1h' }),
+    sessions: Object.fromEntries(['get', 'set', 'touch'].map((name) => [name, promisify(sessions[name])])),
+    keyv: async () => new (await importPart('distrokv/keyv')).DistroKeyv(kv),
+    unstorage: async () => (await importPart('distrokv/unstorage')).distroDriver({ store: kv }),
+
+    send: (i, group) => jobs.send({ i }, { group }),
+    jobCounts: () => jobs.counts(),
+    jobPage: (limit) => jobs.list('waiting', { limit }).page(),
+    groupCounts: (group) => jobs.counts({ group }),
+    groupPage: (group, limit) => jobs.list('waiting', { group, limit }).page(),
+    async firstJob() {
+      const stop = new AbortController();
+      await new Promise((resolve) => jobs.work(resolve, { signal: stop.signal }));
+      stop.abort();
+    },
+    sendAt: (i, atMs) => delayed.send({ i }, { delay: new Date(atMs) }),
+    workDelayed: (handler) => delayed.work(handler, { concurrency: 50 }),
+
+    index: () => table.migrate(),
+    verify: () => table.verify(),
+    find: (email) => table.by.email.find(email),
+    setIndexed: (pairs) => table.setMany(pairs),
+    indexPage: (team, limit) => table.by.team.list({ key: team, limit }).toArray(),
+    indexCount: (gte, lt) => table.by.team.count({ gte, lt }),
+    indexClear: (team) => table.by.team.clear({ key: team }),
+    dropIndexes: () => kv.clear({ prefix: 'users.index/' }),
+  };
+}
+
+/** Returns a function that runs a job of three steps, and waits for its result. */
+function workflows(kv, { json }) {
+  const queue = kv.queue('workflows', json(), { steps: true, result: json() });
+  queue.work(
+    async (value, job) => {
+      for (const name of ['charge', 'issue', 'mail']) await job.step(name, () => value);
+      return value;
+    },
+    { concurrency: 64 },
+  );
+  return async (i) => queue.wait(await queue.send(i));
+}

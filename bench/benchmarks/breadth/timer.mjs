@@ -1,0 +1,42 @@
+// Measures calls, in the time that passes or in CPU time.
+import fs from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { serverTotals } from '../../lib/procfs.mjs';
+import { repeat } from './records.mjs';
+
+const MS_PER_TICK = 10;
+/** A store that uses less CPU time than this between two samples has no work left. */
+const IDLE_MS = 30;
+
+export function createTimer({ cpu, ms, server }) {
+  /** Of this process, of the commands that it has run, and of the server. */
+  function cpuMs() {
+    const { user, system } = process.cpuUsage();
+    const [childrenUser, childrenSystem] = fs.readFileSync('/proc/self/stat', 'utf8').split(') ')[1].split(' ').slice(13, 15).map(Number);
+    const serverUs = server === undefined ? 0 : serverTotals({ members: [server] }).cpuUs;
+    return (user + system + serverUs) / 1000 + MS_PER_TICK * (childrenUser + childrenSystem);
+  }
+  const now = cpu ? cpuMs : () => performance.now();
+
+  async function once(work) {
+    const start = now();
+    await work();
+    return now() - start;
+  }
+
+  return {
+    once,
+    /** Returns the time per call in the first of some doubling passes that is long enough. The earlier ones are its warm-up. */
+    async each(call, callers = 1) {
+      for (let calls = callers; ; calls *= 2) {
+        const passMs = await once(() => repeat(calls, callers, call));
+        // The first pass has had no warm-up, so it counts only if it is too long for that to matter.
+        if (passMs >= (calls === callers ? 3 * ms : ms)) return passMs / calls;
+      }
+    },
+    /** Waits for background work, which would otherwise count toward the next row. */
+    async settle(sampleMs) {
+      for (let before = -Infinity; cpuMs() - before > IDLE_MS; await sleep(sampleMs)) before = cpuMs();
+    },
+  };
+}
