@@ -40,7 +40,7 @@ export const options = {
   sizes: list('"large" has --keys records, and "small" a tenth of them', ['small', 'large']),
   sides: list('what to measure', ['distrokv', 'peer']),
   commit: string('REVISION', 'also measure this commit, such as the previous release'),
-  ms: integer('shortest duration of a repeated call, and about that of its warm-up', 400),
+  ms: integer('milliseconds for which a call is repeated, after four times as many of warm-up', 400),
   rounds: integer('rounds', 3),
   cpu: flag('count the CPU time of the client and the server, instead of the time that passes'),
   etcd: comparisonOptions.etcd,

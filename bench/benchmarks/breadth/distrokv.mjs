@@ -130,7 +130,7 @@ function typedCalls(kv, { json, bytes, strict, indexed, sessionStore }, importPa
 
 /** Returns a function that runs a job of three steps, and waits for its result. */
 function workflows(kv, { json }) {
-  const queue = kv.queue('workflows', json(), { steps: true, result: json() });
+  const queue = kv.queue('workflows', json(), { steps: true, results: json() });
   queue.work(
     async (value, job) => {
       for (const name of ['charge', 'issue', 'mail']) await job.step(name, () => value);

@@ -5,6 +5,8 @@ import { serverTotals } from '../../lib/procfs.mjs';
 import { repeat } from './records.mjs';
 
 const MS_PER_TICK = 10;
+/** V8 optimizes a function only after thousands of calls, and a write takes about half a millisecond. */
+const WARM_UP_FACTOR = 4;
 /** A store that uses less CPU time than this between two samples has no work left. */
 const IDLE_MS = 30;
 
@@ -26,12 +28,15 @@ export function createTimer({ cpu, ms, server }) {
 
   return {
     once,
-    /** Returns the time per call in the first of some doubling passes that is long enough. The earlier ones are its warm-up. */
+    /** Returns the time per call in the first pass that is long enough, and follows a long enough warm-up. */
     async each(call, callers = 1) {
-      for (let calls = callers; ; calls *= 2) {
+      const warmUpMs = WARM_UP_FACTOR * ms;
+      for (let [calls, earlierMs] = [callers, 0]; ; ) {
         const passMs = await once(() => repeat(calls, callers, call));
-        // The first pass has had no warm-up, so it counts only if it is too long for that to matter.
-        if (passMs >= (calls === callers ? 3 * ms : ms)) return passMs / calls;
+        // A single call that outlasts the warm-up has warmed itself up.
+        if (earlierMs >= warmUpMs ? passMs >= ms : calls === callers && passMs >= warmUpMs) return passMs / calls;
+        earlierMs += passMs;
+        if (passMs < ms) calls *= 2;
       }
     },
     /** Waits for background work, which would otherwise count toward the next row. */

@@ -4,7 +4,7 @@
 // destination has a leading part of the copied jobs, as an interrupted copy leaves it, and has them under the same keys.
 import { compareBytes, equalBytes, quote, utf8 } from '@distrokv/base';
 import type { Client } from '@distrokv/client';
-import { QueueKeys, REQUEUED_TURN, readGroupedJob } from '@distrokv/proto';
+import { QueueKeys, REQUEUED_TURN, readGroupedJob } from '@distrokv/queue-store';
 import { CommandError } from '../errors.ts';
 import { pairsWithPrefix } from '../mirror/mirror-pages.ts';
 

@@ -130,7 +130,7 @@ test('a purge rejects if the disk has no room to rewrite the files, and succeeds
   let hasDeletedLog = false;
   fs.onOperation = ({ kind, path }) => {
     hasDeletedLog ||= kind === 'removeFile' && path.endsWith('.raftlog');
-    return hasDeletedLog && kind === 'write' && path.endsWith('.sst') ? 'no-space' : undefined;
+    return hasDeletedLog && kind === 'write' && path.includes('.sst') ? 'no-space' : undefined;
   };
   await assert.rejects(purge(t), /the purge is incomplete, because it has too little disk space/);
   fs.onOperation = undefined;
