@@ -31,7 +31,7 @@ export function createTimer({ cpu, ms, server }) {
     /** Returns the time per call in the first pass that is long enough, and follows a long enough warm-up. */
     async each(call, callers = 1) {
       const warmUpMs = WARM_UP_FACTOR * ms;
-      for (let [calls, earlierMs] = [callers, 0]; ; ) {
+      for (let [calls, earlierMs] = [callers, 0]; ;) {
         const passMs = await once(() => repeat(calls, callers, call));
         // A single call that outlasts the warm-up has warmed itself up.
         if (earlierMs >= warmUpMs ? passMs >= ms : calls === callers && passMs >= warmUpMs) return passMs / calls;
