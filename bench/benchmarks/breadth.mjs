@@ -13,9 +13,18 @@ import { formatNumber, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { ROWS } from './breadth/rows.mjs';
 
+/** @import { Job } from './breadth/types.js' */
+/** @import { Rounds } from '../lib/comparison.mjs' */
+/** @typedef {Record<keyof typeof options, any>} Settings */
+/** @typedef {Omit<Job, 'step' | 'directory'>} SideJob */
+
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const STEP = [process.execPath, '--no-warnings', fileURLToPath(new URL('breadth/step.mjs', import.meta.url))];
-/** Maps each way to use the store to its heading, and to what a user would pick instead. */
+/**
+ * Maps each way to use the store to its heading, and to what a user would pick instead.
+ *
+ * @type {Record<string, { heading: string, peer: string, peerTitle: string }>}
+ */
 const STORES = {
   open: { heading: 'Embedded', peer: 'sqlite', peerTitle: 'SQLite' },
   guest: { heading: 'Guest of a shared store', peer: 'sqlite', peerTitle: 'SQLite' },
@@ -28,6 +37,7 @@ export const description = `Loads JSON records of about 300 bytes, and times eac
 the peer's in turn. "open" and "guest" compare with node:sqlite and the sqlite3 command, "connect" with Redis and BullMQ (run
 "npm --prefix bench ci" first), and "command" with etcd, etcdctl and etcdutl.`;
 
+/** @param {Settings} settings */
 export const conditions = ({ cpu }) =>
   `The figures are ${cpu ? 'CPU times' : 'times'} in milliseconds unless a row names another unit, so a ratio above 1 is a loss. ` +
   'Records have about 300 bytes, and every write is synced on all sides.';
@@ -47,14 +57,16 @@ export const options = {
   redis: redisOption,
 };
 
+/** @type {(settings: Settings, results: import('../lib/results.mjs').Results) => Promise<void>} */
 export async function run(settings, results) {
-  const sizes = settings.sizes.map((size) => (size === 'small' ? settings.keys / SIZE_STEP : settings.keys));
+  /** @type {number[]} */
+  const sizes = settings.sizes.map((/** @type {string} */ size) => (size === 'small' ? settings.keys / SIZE_STEP : settings.keys));
   if (sizes.some((keys) => keys % 10_000 !== 0)) throw new UsageError('each size must be a multiple of 10,000 records');
   const labels = Object.keys(ROWS).filter(
     (label) => new RegExp(settings.only ?? '').test(label) && (!settings.short || ROWS[label].isShort),
   );
   if (labels.length === 0) throw new UsageError(`no row matches "${settings.only}"; bench/benchmarks/breadth/rows.mjs lists them`);
-  const peers = settings.sides.includes('peer') ? settings.stores.map((store) => STORES[store].peer) : [];
+  const peers = settings.sides.includes('peer') ? settings.stores.map((/** @type {string} */ store) => STORES[store].peer) : [];
   if (peers.includes('redis') && !fs.existsSync(join(ROOT, 'bench/node_modules/bullmq')))
     throw new UsageError('BullMQ is not installed; run "npm --prefix bench ci", or leave "connect" out of --stores');
   if (peers.includes('redis')) results.compareWith('Redis', () => versionOf(settings.redis));
@@ -74,7 +86,11 @@ export async function run(settings, results) {
     }
 }
 
-/** The package is written below the checkout, so that it finds the optional libraries, such as Keyv. */
+/**
+ * The package is written below the checkout, so that it finds the optional libraries, such as Keyv.
+ *
+ * @param {string} checkout
+ */
 async function bundle(checkout) {
   const parent = join(checkout, '.cache/bench');
   fs.mkdirSync(parent, { recursive: true });
@@ -84,9 +100,14 @@ async function bundle(checkout) {
   return directory;
 }
 
-/** Loads each side once. Every round works on a copy of that, and takes the sides in turn for each row. */
+/**
+ * Loads each side once. Every round works on a copy of that, and takes the sides in turn for each row.
+ *
+ * @type {(jobs: Record<string, SideJob>, labels: string[], settings: Settings) => AsyncGenerator<Rounds[number]>}
+ */
 async function* rounds(jobs, labels, settings) {
   using loaded = temporaryDirectory();
+  /** @type {{ name: string, job: SideJob, addresses: any[], operations: string[] }[]} */
   const sides = [];
   for (const [name, job] of Object.entries(jobs)) {
     const side = { name, job, addresses: await allocateAddresses(1) };
@@ -99,11 +120,13 @@ async function* rounds(jobs, labels, settings) {
     const copies = cleanup.use(temporaryDirectory());
     execFileSync('cp', ['-a', `${loaded.path}/.`, copies.path]);
     execFileSync('sync', ['-f', copies.path]);
+    /** @type {Record<string, Awaited<ReturnType<typeof start>>>} */
     const stores = {};
     for (const side of sides) {
       stores[side.name] = cleanup.use(await start(side, join(copies.path, side.name), settings));
       await stores[side.name].step('settle');
     }
+    /** @type {Rounds[number]} */
     const round = Object.fromEntries(sides.map(({ name }) => [name, {}]));
     for (const label of labels.filter((each) => sides[0].operations.includes(ROWS[each].needs))) {
       for (const { name, operations } of i % 2 === 0 ? sides : sides.toReversed())
@@ -115,11 +138,19 @@ async function* rounds(jobs, labels, settings) {
   }
 }
 
-/** Starts the side's server, if it has one, on the data in `directory`. */
+/**
+ * Starts the side's server, if it has one, on the data in `directory`.
+ *
+ * @param {{ job: SideJob, addresses: any[] }} side
+ * @param {string} directory
+ * @param {Settings} settings
+ */
 async function start({ job, addresses }, directory, settings) {
   fs.mkdirSync(directory, { recursive: true });
+  /** @type {(step: string, server?: Job['server']) => string[]} */
   const command = (step, server) => [...STEP, JSON.stringify({ ...job, directory, step, server })];
   const member = () => startCluster([process.execPath, join(job.packageDirectory, 'bin/distrokv.mjs'), 'server'], { directory, addresses });
+  /** @type {Record<string, () => Promise<any>>} */
   const starters = {
     async guest() {
       const owner = startProcess(command('own'), join(directory, 'owner.log'));
@@ -133,6 +164,7 @@ async function start({ job, addresses }, directory, settings) {
   };
   const server = await starters[job.store]?.();
   return {
+    /** @param {string} step */
     async step(step) {
       const lines = await Array.fromAsync(
         outputLines(command(step, server && { pid: server.members[0].pid, endpoint: server.endpoints[0] })),
@@ -144,13 +176,17 @@ async function start({ job, addresses }, directory, settings) {
   };
 }
 
+/** @param {number} figure */
 const formatFigure = (figure) => (figure < 1 ? String(Number(figure.toPrecision(2))) : formatNumber(figure ?? NaN));
 
+/** @param {Record<string, Rounds>} rows */
 export function format(rows) {
   const tables = Object.entries(rows).map(([row, rounds]) => {
     const [store, keys] = row.split('/');
     const sides = Object.keys(rounds[0]);
+    /** @type {Record<string, string>} */
     const titles = { distrokv: 'DistroKV', peer: STORES[store].peerTitle, commit: 'Earlier commit' };
+    /** @type {[string, string[]][]} */
     const lines = Object.keys(rounds[0][sides[0]]).map((label) => {
       const [first, ...others] = mediansOf(rounds, label, sides);
       return [label, [first, ...others.flatMap((other) => [other, first / other])].map(formatFigure)];

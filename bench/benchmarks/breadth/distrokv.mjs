@@ -7,33 +7,40 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { key, record, runCommand, runProgram, times } from './records.mjs';
 
+/** @import { Call, Job, Store } from './types.js' */
+
+/** @type {(job: Job) => Promise<Partial<Store>>} */
 export async function openStore({ store, directory, server, packageDirectory }) {
+  /** @param {string} name */
   const urlOf = (name) => pathToFileURL(createRequire(join(packageDirectory, 'package.json')).resolve(name)).href;
+  /** @param {string} name */
   const importPart = (name) => import(urlOf(name));
   const library = await importPart('distrokv');
   const [data, snapshot, restored, backup, exported] = ['data', 'snapshot', 'restored', 'backup', 'export'].map((name) =>
     join(directory, name),
   );
+  /** @param {string[]} args */
   const distrokv = (...args) => runCommand(process.execPath, join(packageDirectory, 'bin/distrokv.mjs'), ...args);
 
-  const [method, place, options] = { open: ['open', data, {}], guest: ['open', data, { shared: true }] }[store] ?? [
-    'connect',
-    server.endpoint,
-    {},
-  ];
+  const endpoint = server?.endpoint ?? '';
+  const [method, place] = store === 'open' || store === 'guest' ? ['open', data] : ['connect', endpoint];
+  const options = store === 'guest' ? { shared: true } : {};
   const kv = await library[method](place, options);
   const calls = typedCalls(kv, library, importPart);
+  /** @param {object} more */
   const startWith = (more) => () =>
     runProgram(`
       const library = await import(${JSON.stringify(urlOf('distrokv'))});
       const kv = await library.${method}(${JSON.stringify(place)}, ${JSON.stringify({ ...options, ...more })});
       await kv.get('users/${key(1)}')`);
   // An earlier commit may lack these features, which came in one release.
+  /** @param {Partial<Store>} operations */
   const later = (operations) => ('purge' in kv ? operations : {});
 
   if (store === 'command' || store === 'etcd') {
     const [online, offline] = store === 'etcd' ? ['etcdctl', 'etcdutl'].map((tool) => runCommand.bind(null, tool)) : [distrokv, distrokv];
-    const command = (...args) => online(...args, '--endpoints', server.endpoint, '--command-timeout', '10m');
+    /** @param {string[]} args */
+    const command = (...args) => online(...args, '--endpoints', endpoint, '--command-timeout', '10m');
     return {
       setMany: calls.setMany,
       close: calls.close,
@@ -62,8 +69,10 @@ export async function openStore({ store, directory, server, packageDirectory }) 
   };
 }
 
+/** @type {(kv: any, library: any, importPart: (name: string) => Promise<any>) => Partial<Store>} */
 function typedCalls(kv, { json, bytes, strict, indexed, sessionStore }, importPart) {
   const [users, misc, expiring] = ['users/', 'misc/', 'ttl/'].map((prefix) => kv.space(prefix, json()));
+  /** @type {Record<string, { key: (user: any) => unknown, unique?: boolean }>} */
   const indexes = { email: { key: (user) => user.email, unique: true }, team: { key: (user) => user.team } };
   const table = indexed(users, { version: 1, indexes });
   const [jobs, delayed] = ['jobs', 'delayed'].map((name) => kv.queue(name, json()));
@@ -88,7 +97,8 @@ function typedCalls(kv, { json, bytes, strict, indexed, sessionStore }, importPa
     setExpiring: (pairs, atMs) => expiring.setMany(pairs, { ttl: new Date(atMs) }),
     async expire() {
       // A count can time out on an earlier commit.
-      const countLeft = () => expiring.count({ lt: 'long' }).catch((error) => (error.code === 'no-answer' ? 1 : Promise.reject(error)));
+      const countLeft = () =>
+        expiring.count({ lt: 'long' }).catch((/** @type {any} */ error) => (error.code === 'no-answer' ? 1 : Promise.reject(error)));
       while ((await countLeft()) > 0) await sleep(20);
     },
     async fanOut(watchers) {
@@ -128,10 +138,11 @@ function typedCalls(kv, { json, bytes, strict, indexed, sessionStore }, importPa
   };
 }
 
-/** Returns a function that runs a job of three steps, and waits for its result. */
+/** @type {(kv: any, library: any) => Call} */
 function workflows(kv, { json }) {
   const queue = kv.queue('workflows', json(), { steps: true, results: json() });
   queue.work(
+    /** @type {(value: number, job: any) => Promise<number>} */
     async (value, job) => {
       for (const name of ['charge', 'issue', 'mail']) await job.step(name, () => value);
       return value;

@@ -1,26 +1,35 @@
 // The operations of the `breadth` benchmark on Redis and BullMQ. A sorted set of the keys serves the ordered reads.
 import { once } from 'node:events';
+import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Queue, Worker } from 'bullmq';
-import { Redis } from 'ioredis';
 import { handMade } from './hand-made.mjs';
 import { key, record, runProgram } from './records.mjs';
+
+/** @import { Job, Store } from './types.js' */
+
+// These libraries are installed separately, so the compiler must not look for their types.
+const require = createRequire(import.meta.url);
+const [{ Queue, Worker }, { Redis }] = [require('bullmq'), require('ioredis')];
 
 const CHUNK = 1000;
 const HOUR_MS = 3_600_000;
 const RELEASE = "if redis.call('get', KEYS[1]) == 'me' then redis.call('del', KEYS[1]) end";
 const TAKE_SLOT = "if redis.call('zcard', KEYS[1]) < tonumber(ARGV[1]) then redis.call('zadd', KEYS[1], ARGV[2], 'me') end";
 
+/** @type {(job: Job) => Promise<Partial<Store>>} */
 export async function openStore({ server }) {
-  const [host, port] = server.endpoint.split(':');
+  const [host, port] = (server?.endpoint ?? '').split(':');
   const connection = { host, port: Number(port) };
   const [redis, expiring] = [new Redis(connection), new Redis({ ...connection, db: 1 })];
   const [jobs, delayed] = ['jobs', 'delayed'].map((name) => new Queue(name, { connection }));
   const [lasting] = await Promise.all([expiring.dbsize(), redis.ping(), jobs.waitUntilReady(), delayed.waitUntilReady()]);
 
-  const getMany = async (keys) => (await redis.mget(keys)).map((text) => JSON.parse(text));
+  /** @param {string[]} keys */
+  const getMany = async (keys) => (await redis.mget(keys)).map((/** @type {string} */ text) => JSON.parse(text));
+  /** @type {(from: string, limit: number, reverse: boolean) => Promise<string[]>} */
   const keysFrom = (from, limit, reverse) =>
     reverse ? redis.zrevrangebylex('users', from, '-', 'LIMIT', 0, limit) : redis.zrangebylex('users', from, '+', 'LIMIT', 0, limit);
+  /** @type {(reverse: boolean, first?: string) => AsyncGenerator<string[]>} */
   async function* chunks(reverse, first = reverse ? '+' : '-') {
     for (let from = first, keys; (keys = await keysFrom(from, CHUNK, reverse)).length > 0; from = `(${keys.at(-1)}`) yield keys;
   }
@@ -72,7 +81,7 @@ export async function openStore({ server }) {
     async fanOut(watchers) {
       const news = new Redis(connection).setMaxListeners(0);
       await news.subscribe('news');
-      for (let i = 0; i < watchers; i++) news.on('message', (_, text) => JSON.parse(text));
+      for (let i = 0; i < watchers; i++) news.on('message', (/** @type {string} */ _, /** @type {string} */ text) => JSON.parse(text));
       return () => {
         const text = JSON.stringify(record(0));
         return Promise.all([once(news, 'message'), redis.multi().set('news', text).publish('news', text).exec()]);
@@ -92,7 +101,7 @@ export async function openStore({ server }) {
     send: (i) => jobs.add('job', { i }),
     jobCounts: () => jobs.getJobCounts(),
     jobPage: (limit) => jobs.getWaiting(0, limit - 1),
-    firstJob: () => new Promise((resolve) => void new Worker('jobs', async () => resolve(), { connection })),
+    firstJob: () => new Promise((resolve) => void new Worker('jobs', async () => resolve(undefined), { connection })),
     sendAt: (i, atMs) => delayed.add('job', { i }, { delay: atMs - Date.now() }),
     workDelayed: (handler) => new Worker('delayed', async () => handler(), { connection, concurrency: 50, removeOnComplete: { count: 0 } }),
 

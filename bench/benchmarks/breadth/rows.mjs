@@ -10,45 +10,71 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { memoryMiB } from '../../lib/procfs.mjs';
 import { below, key, load, record, repeat, times } from './records.mjs';
 
+/** @import { Context, Measure, Pairs, Space, Store } from './types.js' */
+
 const GROUPS = 1000;
 const DELAYED_JOBS = 5000;
 const WEEK_MS = 7 * 24 * 3_600_000;
 const SESSION = { cookie: { maxAge: WEEK_MS, expires: new Date(Date.now() + WEEK_MS) }, user: record(0) };
 
-/** @type {Record<string, { needs: string, isShort: boolean, measure: (store: any, t: any) => unknown }>} */
+/** @type {Record<string, { needs: string, isShort: boolean, measure: Measure }>} */
 export const ROWS = {};
+/** @type {(label: string, needs: keyof Store, measure: Measure) => void} */
 const row = (label, needs, measure) => void (ROWS[label] = { needs, measure, isShort: false });
-/** A row that `--short` keeps. */
+/**
+ * A row that `--short` keeps.
+ *
+ * @type {(label: string, needs: keyof Store, measure: Measure) => void}
+ */
 const shortRow = (label, needs, measure) => void (ROWS[label] = { needs, measure, isShort: true });
 
+/** @param {Context} t */
 const anyKey = (t) => key(20 + below(t.keys - 1020));
-const anyRecord = (t) => [below(t.keys)].flatMap((i) => [key(i), record(i)]);
-/** A record whose fields change both indexes. */
+/** @type {(t: Context, i?: number) => Pairs[number]} */
+const anyRecord = (t, i = below(t.keys)) => [key(i), record(i)];
+/**
+ * A record whose fields change both indexes.
+ *
+ * @type {(t: Context) => Pairs[number]}
+ */
 const movedRecord = (t) => [key(below(t.keys)), { ...record(below(100)), email: `${Math.random()}@example.com` }];
 
+/** @type {(items: AsyncIterable<unknown> | Iterable<unknown>, expected: number) => Promise<void>} */
 async function drain(items, expected) {
   let count = 0;
   for await (const _ of items) count++;
   assert.equal(count, expected);
 }
 
-/** Times a step that runs once for each store, so that a row that needs it also works without the rows before it. */
+/**
+ * Times a step that runs once for each store, so that a row that needs it also works without the rows before it.
+ *
+ * @type {(t: Context, name: string, work: () => unknown) => Promise<number>}
+ */
 async function prepare(t, name, work) {
   const marker = join(t.directory, `${name}.done`);
-  if (fs.existsSync(marker)) return undefined;
+  if (fs.existsSync(marker)) return NaN;
   const ms = await t.once(work);
   fs.writeFileSync(marker, '');
   return ms;
 }
 
-/** For the work of another process, which needs the store closed, and no store that an earlier row has restored. */
+/**
+ * For the work of another process, which needs the store closed, and no store that an earlier row has restored.
+ *
+ * @type {(measure: Measure) => Measure}
+ */
 const offline = (measure) => async (s, t) => {
   fs.rmSync(join(t.directory, 'restored'), { recursive: true, force: true });
   await s.close();
   return measure(s, t);
 };
 
-/** Writes 100 keys, and returns a function that picks one of them. */
+/**
+ * Writes 100 keys, and returns a function that picks one of them.
+ *
+ * @type {(prefix: string, write: (key: string, value: any) => unknown) => Promise<() => string>}
+ */
 async function fill(prefix, write) {
   await repeat(100, 64, (i) => write(prefix + key(i), record(i)));
   return () => prefix + key(below(100));
@@ -63,6 +89,7 @@ shortRow('count all, again', 'count', async (s, t) => {
 row('count a prefix of 1,000', 'count', (s, t) => t.each(async () => assert.equal(await s.count(anyKey(t).slice(0, -3)), 1000)));
 shortRow('get', 'get', (s, t) => t.each(() => s.get(anyKey(t))));
 shortRow('getMany of 100', 'getMany', (s, t) => t.each(() => s.getMany(times(100, () => anyKey(t)))));
+/** @type {(limit: number, reverse: boolean) => Measure} */
 const page = (limit, reverse) => (s, t) => t.each(async () => assert.equal((await s.page(anyKey(t), limit, reverse)).length, limit));
 shortRow('page of 20', 'page', page(20, false));
 row('page of 20, reverse', 'page', page(20, true));
@@ -87,7 +114,7 @@ row(
 row(
   'disk per record (bytes)',
   'isEmbedded',
-  offline((_, t) => Number.parseInt(execFileSync('du', ['-sB1', join(t.directory, 'data')])) / t.keys),
+  offline((_, t) => Number.parseInt(String(execFileSync('du', ['-sB1', join(t.directory, 'data')]))) / t.keys),
 );
 shortRow('command: get', 'command', (s, t) => t.each(() => s.command('get', `users/${anyKey(t)}`)));
 row('command: put', 'command', (s, t) => t.each(() => s.command('put', 'misc/greeting', 'hello')));
@@ -156,11 +183,12 @@ shortRow(
 );
 
 // Codecs and large values.
-for (const codec of ['strict', 'cbor']) {
+for (const codec of /** @type {const} */ (['strict', 'cbor'])) {
+  /** @type {(measure: (space: Space, pairs: Pairs) => unknown) => Measure} */
   const withSpace = (measure) => async (s, t) => {
     const { z } = await import('zod');
     const schema = z.object({ name: z.string(), email: z.email(), team: z.number(), balance: z.number(), note: z.string() });
-    const [space, pairs] = [await s.space(codec, schema), times(100, (i) => [key(i), record(i)])];
+    const [space, pairs] = [await s.space(codec, schema), times(100, (i) => anyRecord(t, i))];
     await space.setMany(pairs);
     return t.each(() => measure(space, pairs));
   };
@@ -176,6 +204,7 @@ for (const codec of ['strict', 'cbor']) {
   );
 }
 for (const [label, size] of Object.entries({ '100 kB': 1e5, '1 MB': 1e6 })) {
+  /** @type {(space: Space, t: Context, value?: Uint8Array) => Promise<number>} */
   const write = (space, t, value = randomBytes(size)) => prepare(t, label, () => repeat(100, 1, (i) => space.set(`${size}/${i}`, value)));
   row(`set ${label}`, 'space', async (s, t) => (await write(await s.space('bytes'), t)) / 100);
   row(`get ${label}`, 'space', async (s, t) => {
@@ -197,6 +226,7 @@ for (const method of ['get', 'touch'])
     const any = await fill('s', (k) => sessions.set(k, SESSION));
     return t.each(() => (method === 'get' ? sessions.get(any()) : sessions.touch(any(), SESSION)));
   });
+/** @param {Store} s */
 const keyvOf = async (s) => new (await import('keyv')).Keyv({ store: await s.keyv() });
 row('Keyv set', 'keyv', async (s, t) => {
   const cache = await keyvOf(s);
@@ -208,7 +238,7 @@ row('Keyv get', 'keyv', async (s, t) => {
   return t.each(() => cache.get(any()));
 });
 row('unstorage getItem', 'unstorage', async (s, t) => {
-  const items = (await import('unstorage')).createStorage({ driver: await s.unstorage() });
+  const items = (await import('unstorage')).createStorage({ driver: /** @type {any} */ (await s.unstorage()) });
   const any = await fill('u', (k, value) => items.setItem(k, value));
   return t.each(() => items.getItem(any()));
 });
@@ -236,7 +266,9 @@ shortRow('expiry of a tenth', 'expire', async (s, t) => {
 });
 
 // Queues. The backlog has a tenth as many jobs as there are records.
+/** @type {(s: Store, t: Context) => Promise<number>} */
 const sendBacklog = (s, t) => prepare(t, 'backlog', () => repeat(t.keys / 10, 64, (i) => s.send(i, `g${i % GROUPS}`)));
+/** @type {(measure: Measure) => Measure} */
 const queued = (measure) => async (s, t) => {
   await sendBacklog(s, t);
   return measure(s, t);
@@ -272,12 +304,13 @@ shortRow('queue: 5,000 delayed jobs', 'sendAt', async (s, t) => {
   await repeat(DELAYED_JOBS, 64, (i) => s.sendAt(i, atMs));
   await sleep(Math.max(0, atMs - Date.now()));
   let done = 0;
-  return t.once(() => new Promise((resolve) => s.workDelayed(() => void (++done === DELAYED_JOBS && resolve()))));
+  return t.once(() => new Promise((resolve) => s.workDelayed(() => void (++done === DELAYED_JOBS && resolve(undefined)))));
 });
 row('queue: job of three steps', 'workflows', (s, t) => t.each(s.workflows()));
 shortRow('queue: job of three steps, 64 callers', 'workflows', (s, t) => t.each(s.workflows(), 64));
 
 // Indexes.
+/** @type {(measure: Measure) => Measure} */
 const indexed = (measure) => async (s, t) => {
   await s.index();
   return measure(s, t);
@@ -334,6 +367,7 @@ row(
 row('index: rollback', 'rollBackIndexes', indexed(offline((s, t) => t.once(s.rollBackIndexes))));
 
 // Deletions.
+/** @type {Measure} */
 async function clearHalf(s, t) {
   await s.dropIndexes?.();
   return prepare(t, 'clear', () => s.clear(key(t.keys / 2)));

@@ -2,10 +2,14 @@
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import fs from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { DatabaseSync } from 'node:sqlite';
 import { handMade } from './hand-made.mjs';
 import { key, record, runCommand, runProgram } from './records.mjs';
+
+/** @import { Job, Pairs, Store } from './types.js' */
+
+const { DatabaseSync } = createRequire(import.meta.url)('node:sqlite');
 
 const USERS = 'users (k text primary key, v text) without rowid';
 const SCHEMA = `
@@ -21,6 +25,7 @@ const SCHEMA = `
 const DROP_INDEXES = 'drop index if exists email; drop index if exists team';
 const HOUR_MS = 3_600_000;
 
+/** @type {(job: Job) => Partial<Store>} */
 export function openStore({ directory }) {
   fs.mkdirSync(join(directory, 'data'), { recursive: true });
   const [file, snapshot, restored, backup, exported] = ['data/db', 'snapshot', 'restored', 'backup', 'export'].map((name) =>
@@ -28,30 +33,46 @@ export function openStore({ directory }) {
   );
   const db = new DatabaseSync(file);
   db.exec(SCHEMA);
+  /** @type {Record<string, any>} */
   const statements = {};
+  /** @param {string} text */
   const sql = (text) => (statements[text] ??= db.prepare(text));
+  /** @type {(text: string, ...args: unknown[]) => any} */
   const single = (text, ...args) => Object.values(sql(text).get(...args))[0];
+  /** @param {{ k: string, v: string }} row */
   const pairOf = ({ k, v }) => [k, JSON.parse(v)];
+  /** @param {() => void} work */
   function atomically(work) {
     db.exec('begin immediate');
     work();
     db.exec('commit');
   }
+  /** @type {(pairs: Pairs, put: (k: string, v: any) => unknown) => void} */
   const inOneTransaction = (pairs, put) => atomically(() => pairs.forEach(([k, v]) => put(k, v)));
 
+  /** @param {string} k */
   const get = (k) => JSON.parse(single('select v from users where k = ?', k));
+  /** @type {(k: string, v: unknown) => unknown} */
   const set = (k, v) => sql('replace into users values (?, ?)').run(k, JSON.stringify(v));
+  /** @param {Pairs} pairs */
   const setMany = (pairs) => inOneTransaction(pairs, set);
+  /** @param {string} k */
   const read = (k) => sql('select v from misc where k = ?').get(k)?.v;
+  /** @type {(k: string, v: unknown, expires?: number | null) => unknown} */
   const write = (k, v, expires = null) => sql('replace into misc values (?, ?, ?)').run(k, v, expires);
+  /** @type {(k: string, expires?: number | null) => number} */
   const increment = (k, expires = null) =>
     single('insert into misc values (?, 1, ?) on conflict do update set v = v + 1 returning v', k, expires);
+  /** @type {(i: number, group: string | null, due: number) => unknown} */
   const send = (i, group, due) => sql('insert into jobs values (null, ?, ?, ?)').run(group, due, JSON.stringify({ i }));
+  /** @param {number} from */
   const take = (from) => sql('delete from jobs where id = (select id from jobs where due >= ? order by due limit 1) returning v').get(from);
+  /** @param {object} options */
   const startWith = (options) => () =>
     runProgram(`
       const db = new (await import('node:sqlite')).DatabaseSync(${JSON.stringify(file)}, ${JSON.stringify(options)});
       db.prepare('select v from users where k = ?').get('${key(1)}')`);
+  /** @type {(name: string, limit: number) => void} */
   function holdAndRelease(name, limit) {
     const taken = sql('insert into holders select ?1, ?2 where (select count(*) from holders where name = ?1) < ?3').run(
       name,

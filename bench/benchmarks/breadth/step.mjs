@@ -4,11 +4,15 @@ import { load } from './records.mjs';
 import { ROWS } from './rows.mjs';
 import { createTimer } from './timer.mjs';
 
+/** @import { Job } from './types.js' */
+
+/** @type {Job} */
 const job = JSON.parse(process.argv[2]);
-const module = { sqlite: './sqlite.mjs', redis: './redis.mjs' }[job.store] ?? './distrokv.mjs';
+const module = ['sqlite', 'redis'].includes(job.store) ? `./${job.store}.mjs` : './distrokv.mjs';
 const store = await (await import(module)).openStore(job);
 const timer = createTimer(job);
 
+/** @type {Record<string, () => unknown>} */
 const steps = {
   /** Returns the names of the operations that the store has. */
   async load() {

@@ -4,12 +4,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { serverTotals } from '../../lib/procfs.mjs';
 import { repeat } from './records.mjs';
 
+/** @import { Job, Timer } from './types.js' */
+
 const MS_PER_TICK = 10;
 /** V8 optimizes a function only after thousands of calls, and a write takes about half a millisecond. */
 const WARM_UP_FACTOR = 4;
 /** A store that uses less CPU time than this between two samples has no work left. */
 const IDLE_MS = 30;
 
+/** @type {(job: Job) => Timer} */
 export function createTimer({ cpu, ms, server }) {
   /** Of this process, of the commands that it has run, and of the server. */
   function cpuMs() {
@@ -20,6 +23,7 @@ export function createTimer({ cpu, ms, server }) {
   }
   const now = cpu ? cpuMs : () => performance.now();
 
+  /** @type {Timer['once']} */
   async function once(work) {
     const start = now();
     await work();
