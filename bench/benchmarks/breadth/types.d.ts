@@ -62,7 +62,7 @@ export interface Store {
   rateLimit: (name: string | number, limit: number) => unknown;
   sessions: Record<string, (id: string, session?: unknown) => unknown>;
   keyv: Work;
-  unstorage: () => object;
+  unstorage: Work;
 
   send: (i: number, group: string) => unknown;
   jobCounts: Work;
