@@ -1,16 +1,31 @@
-// Reads the small text files that people write by hand, such as passwords, keys and settings. Editors and shells add a
-// byte order mark, end lines with CR, LF or both, and in the case of Windows PowerShell write UTF-16.
+// Turns the files that people write into text. Editors and shells add a byte order mark, end lines with CR, LF or both,
+// and in the case of Windows PowerShell write UTF-16. As in the WHATWG Encoding Standard, the mark decides the encoding,
+// and nothing is guessed.
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 
 declare class TextDecoder {
-  constructor(label: string, options: { fatal: boolean });
+  constructor(label: string, options: DecodeOptions);
   decode(bytes: Uint8Array): string;
 }
 
-/** Returns the lines, without the mark and their endings. An invalid sequence throws `TypeError` if `fatal` is set. */
-export function textFileLines(bytes: Uint8Array, { fatal = false }: { readonly fatal?: boolean } = {}): string[] {
-  const [first, second] = bytes;
-  const encoding = first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
-  return new TextDecoder(encoding, { fatal }).decode(bytes).split(/\r\n|\r|\n/);
+interface DecodeOptions {
+  /** Throw `TypeError` for an invalid sequence, instead of replacing it. */
+  readonly fatal?: boolean;
+}
+
+/** Returns the encoding of a file that starts with `head`: the one that its byte order mark names, or else `fallback`. */
+export function textFileEncoding(head: Uint8Array, fallback = 'utf-8'): string {
+  return getBOMEncoding(head) ?? fallback;
+}
+
+/** Returns the text without its byte order mark. */
+export function decodeTextFile(bytes: Uint8Array, options: DecodeOptions = {}): string {
+  return new TextDecoder(textFileEncoding(bytes), options).decode(bytes);
+}
+
+/** Returns the lines without their endings. */
+export function textFileLines(bytes: Uint8Array, options?: DecodeOptions): string[] {
+  return decodeTextFile(bytes, options).split(/\r\n|\r|\n/);
 }
 
 /** Removes what a shell leaves of such a file in a value: the mark before it, and the CR after it. */

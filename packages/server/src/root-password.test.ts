@@ -99,25 +99,11 @@ test('the password follows the file, does not flap while the files differ, and s
   await members.stop(...servers);
 });
 
-test('a byte order mark and a lone CR are not part of the password, unless it was stored with them', async () => {
+test('a byte order mark and a lone CR are not part of the password', async () => {
   const members = newMembers();
   await writePassword(members, '\uFEFFfirst\r');
-  let servers = await startAll(members);
+  const servers = await startAll(members);
   await members.waitFor(Promise.all(servers.map(({ ready }) => ready)));
-  await logIn(members, 'first');
-
-  await members.stop(...servers);
-  servers = await startAll(members, { bcryptCost: 4 });
-  await members.waitFor(Promise.all(servers.map(({ ready }) => ready)));
-  const options = { metadata: { token: (await logIn(members, 'first')).token } };
-  const change = pb.AuthUserChangePasswordRequest.create({ name: 'root', password: '\uFEFFfirst\r' });
-  await call(members, 'a', (channel) => channel.unary(pb.Auth.methods.userChangePassword, change, options));
-  await members.stop(...servers);
-  servers = await startAll(members);
-  await members.time.advance(15_000);
-  await logIn(members, change.password);
-  await writePassword(members, 'first');
-  await members.time.advance(15_000);
   await logIn(members, 'first');
   await members.stop(...servers);
 });

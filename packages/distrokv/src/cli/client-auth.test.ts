@@ -69,13 +69,14 @@ describe('the auth, user and role commands', () => {
       ['--user root --password secret auth status', {}, 'Authentication Status: true\nAuthRevision: 9\n= 0'],
       ['--user root --password secret user passwd app', { stdin: 'new' }, 'Password updated\n= 0'],
       ['--user app:a:b get app/x', {}, 'Error: etcdserver: authentication failed, invalid user ID or password\n= 1'],
-      // A file from Windows gives the password that it shows, or one that was stored with its marks.
+      // A file from Windows gives the password that it shows. A flag is taken as it is.
       [`--user app --password-file ${marked} get app/x`, {}, 'app/x\n1\n= 0'],
       ['get app/x', { env: { ETCDCTL_USER: 'app\r', ETCDCTL_PASSWORD: 'new\r', ETCDCTL_WRITE_OUT: 'simple\r' } }, 'app/x\n1\n= 0'],
       ['--user root:secret user passwd app', { stdin: Buffer.from('\uFEFFwide\n', 'utf16le') }, 'Password updated\n= 0'],
       ['--user app:wide get app/x', {}, 'app/x\n1\n= 0'],
       ['--user root:secret user add old:\uFEFFnew\r', {}, 'User old created\n= 0'],
-      [`--user old --password-file ${marked} user get old`, {}, /^User: old\n.*\n= 0$/],
+      [`--user old --password-file ${marked} user get old`, {}, /authentication failed.*\n= 1$/],
+      ['--user old:\uFEFFnew\r user get old', {}, /^User: old\n.*\n= 0$/],
       ['--user root:secret auth disable', {}, 'Authentication Disabled\n= 0'],
     ];
     for (const [words, options, expected] of steps) {

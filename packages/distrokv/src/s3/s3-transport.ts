@@ -1,6 +1,6 @@
 // The HTTP connections of an S3 target, and of the STS and SSO clients that fetch its credentials. The SDK itself
 // supports neither HTTPS_PROXY nor AWS_CA_BUNDLE.
-import { messageOf } from '@distrokv/base';
+import { decodeTextFile, messageOf } from '@distrokv/base';
 import { lookupOption } from '@distrokv/env';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
 import { HttpsProxyAgent } from 'https-proxy-agent';
@@ -40,7 +40,7 @@ export async function createTransport(variables: Variables, caBundle: string | u
 
 async function loadCaBundle(file: string): Promise<SecureContext> {
   try {
-    const ca = await readFile(file, 'utf8');
+    const ca = decodeTextFile(await readFile(file));
     if (!/-----BEGIN (\w+ )?CERTIFICATE-----/.test(ca)) throw new Error('it contains no certificate');
     return createSecureContext({ ca });
   } catch (error) {

@@ -5,7 +5,7 @@
 //   n2=http://10.0.0.2:2380
 //
 // It is reread before every survey, so that a change needs no restart.
-import { fromUtf8, messageOf } from '@distrokv/base';
+import { messageOf, textFileLines } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
 import { TIMELINE_ID } from '../data-dir/timeline-record.ts';
 import { parseInitialCluster } from '../common/config.ts';
@@ -47,7 +47,7 @@ export function isListed(members: readonly Seat[], peerUrls: readonly string[]):
 /** Throws `ServerError` with code `invalid-config` if the file is unreadable or invalid. */
 export async function readMembersFile(fs: FileSystem, path: string): Promise<DesiredMembership> {
   try {
-    return parseMembersFile(fromUtf8(await fs.readFile(path, MAX_FILE_BYTES)));
+    return parseMembersFile(textFileLines(await fs.readFile(path, MAX_FILE_BYTES)).join('\n'));
   } catch (cause) {
     throw new ServerError('invalid-config', `members-file: ${path}: ${messageOf(cause)}`, { cause });
   }

@@ -91,7 +91,7 @@ export async function runUserAdd(host: Host, globals: Globals, [argument = '']: 
 
 /** With `--interactive=false`, an empty line means no password. Scripts add certificate-only users this way. */
 export async function passwordOf(host: Host, name: string, flags: UserAddFlags): Promise<string | undefined> {
-  return isInteractive(flags) ? readNewPassword(host, name, flags) : (await readPasswordLine(host, name)).password || undefined;
+  return isInteractive(flags) ? readNewPassword(host, name, flags) : (await readPasswordLine(host, name)) || undefined;
 }
 
 export const runUserDelete = (host: Host, globals: Globals, [name = '']: readonly string[]): Promise<void> =>

@@ -1,16 +1,10 @@
 // Reads passwords from a terminal prompt, standard input or a file.
 import { readFile } from 'node:fs/promises';
-import { fromUtf8, messageOf, textFileLines } from '@distrokv/base';
+import { messageOf, textFileLines } from '@distrokv/base';
 import { textToBytes } from '../byte-text.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { parseBooleanFlag } from '../boolean.ts';
-
-export interface GivenPassword {
-  readonly password: string;
-  /** The same with any byte order mark or lone CR. etcdctl and older versions stored a password in this form. */
-  readonly verbatim: string;
-}
 
 export interface NewPasswordFlags {
   /** The value of `--interactive`, or true if the flag has no value. */
@@ -26,18 +20,18 @@ export function isInteractive({ interactive = true }: NewPasswordFlags): boolean
 }
 
 /** Prompts for the password of an existing user. Without a terminal, reads it from standard input. */
-export async function promptPassword(host: Host, name: string): Promise<GivenPassword> {
+export async function promptPassword(host: Host, name: string): Promise<string> {
   if (!host.stdin.isTerminal) return readPasswordLine(host, name);
   host.stderr.write(`Password of ${name}: `);
   const password = await host.stdin.readSecret();
   host.stderr.write('\n');
-  return { password, verbatim: password };
+  return password;
 }
 
 /** Reads a new, non-empty password. On a terminal it must be entered twice. */
 export async function readNewPassword(host: Host, name: string, flags: NewPasswordFlags): Promise<string> {
   const isPrompted = isInteractive(flags) && host.stdin.isTerminal;
-  const { password } = isPrompted ? await promptPassword(host, name) : await readPasswordLine(host, name);
+  const password = isPrompted ? await promptPassword(host, name) : await readPasswordLine(host, name);
   if (password === '') throw usage(`no password for ${name}: enter one at the prompt or pass it on standard input`);
   if (!isPrompted) return password;
   host.stderr.write(`Type password of ${name} again for confirmation: `);
@@ -47,19 +41,19 @@ export async function readNewPassword(host: Host, name: string, flags: NewPasswo
   return password;
 }
 
-export async function readPasswordLine(host: Host, name: string): Promise<GivenPassword> {
+export async function readPasswordLine(host: Host, name: string): Promise<string> {
   for await (const line of host.stdin.lines()) {
     // In UTF-16, the line may end within its LF, whose other byte is zero.
     const [password = ''] = textFileLines(textToBytes(line.replace(/\n$/, '\n\0')));
-    return { password, verbatim: line.replace(/\r?\n$/, '') };
+    return password;
   }
   throw usage(`no password for ${name}: standard input is empty`);
 }
 
 /** Returns the first line of the file. Throws CommandError `usage`. */
-export async function readPasswordFile(path: string): Promise<GivenPassword> {
+export async function readPasswordFile(path: string): Promise<string> {
   const bytes = await readFile(path).catch((error: unknown) => Promise.reject(usage(`--password-file: ${messageOf(error)}`)));
   const [password = ''] = textFileLines(bytes);
   if (password === '') throw usage(`--password-file: the first line of ${path} is empty`);
-  return { password, verbatim: fromUtf8(bytes).split(/\r?\n/)[0] ?? '' };
+  return password;
 }

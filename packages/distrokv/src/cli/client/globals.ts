@@ -4,7 +4,6 @@ import { readFile } from 'node:fs/promises';
 import { hasUrlCredentials, messageOf, withoutFileMarks } from '@distrokv/base';
 import { type Client, type ClientOptions, createClient, type TlsOptions } from '@distrokv/client';
 import type { Command } from 'commander';
-import type { GivenPassword } from '../auth/password.ts';
 import { namedStore } from '../data-dir/flag.ts';
 import { usage } from '../errors.ts';
 import { tryParseDuration, parseDuration } from '../duration.ts';
@@ -39,7 +38,7 @@ export interface Globals {
 export interface LoginFlags {
   readonly username: string;
   /** Returns the password. If none was given, prompts for it on the first call. */
-  readonly password: () => Promise<GivenPassword>;
+  readonly password: () => Promise<string>;
 }
 
 /** The TLS flags. `ca`, `cert` and `key` are file paths. */
@@ -73,10 +72,7 @@ export function readGlobals(command: Command, host: Host): Globals {
   const flags: GlobalValues = command.optsWithGlobals();
   const fromEnv = (name: GlobalVariable): { text: string; source: string } | undefined => {
     const source = [`DISTROKV_${name}`, `ETCDCTL_${name}`].find((item) => withoutFileMarks(host.env[item] ?? ''));
-    if (source === undefined) return undefined;
-    const text = host.env[source] ?? '';
-    // `parseLogin` needs a password verbatim.
-    return { text: name === 'USER' || name === 'PASSWORD' ? text : withoutFileMarks(text), source };
+    return source === undefined ? undefined : { text: withoutFileMarks(host.env[source] ?? ''), source };
   };
   const flagOrEnv = (flag: string | undefined, flagName: string, name: GlobalVariable) =>
     flag === undefined ? fromEnv(name) : { text: flag, source: flagName };
@@ -142,9 +138,9 @@ export function parseLogin(
   const colon = password === undefined ? user.indexOf(':') : -1;
   const username = withoutFileMarks(colon < 0 ? user : user.slice(0, colon));
   const knownPassword = colon < 0 ? password : user.slice(colon + 1);
-  let reading: Promise<GivenPassword> | undefined;
-  const read = async (): Promise<GivenPassword> => {
-    if (knownPassword !== undefined) return { password: withoutFileMarks(knownPassword), verbatim: knownPassword };
+  let reading: Promise<string> | undefined;
+  const read = async (): Promise<string> => {
+    if (knownPassword !== undefined) return knownPassword;
     const { promptPassword, readPasswordFile } = await import('../auth/password.ts');
     return passwordFile === undefined ? promptPassword(host, username) : readPasswordFile(passwordFile);
   };
@@ -181,20 +177,7 @@ export async function readConnection(globals: Globals): Promise<Connection> {
     ...(isDiagnostic === true && { isDiagnostic }),
   };
   if (login === undefined) return connection;
-  const { password, verbatim } = await login.password();
-  const plain = { ...connection, username: login.username, password };
-  // Only the cluster knows in which of the two forms the password was stored.
-  return password === verbatim || (await canLogIn(plain)) ? plain : { ...plain, password: verbatim };
-}
-
-async function canLogIn(options: ClientOptions): Promise<boolean> {
-  await using client = createClient(options);
-  try {
-    await client.memberList({ serializable: true });
-    return true;
-  } catch {
-    return false;
-  }
+  return { ...connection, username: login.username, password: await login.password() };
 }
 
 async function readAddresses({ endpoints, tls: flags, env }: Globals): Promise<Connection> {

@@ -36,10 +36,11 @@ test('a low memory limit is also found in the environment and in the config file
   for (const [text, flags] of [
     ["name: a\r\nmemory-limit: '256MiB' # small\r\n", SMALL_SERVER_FLAGS],
     ['{"name": "a", "memory-limit": 134217728}', SMALL_SERVER_FLAGS],
+    [Buffer.from('\uFEFFmemory-limit: 256MiB\r\n', 'utf16le'), SMALL_SERVER_FLAGS],
     ['# memory-limit: 128MiB\nmemory-limit: 1GiB', SERVER_FLAGS],
   ] as const) {
     writeFileSync(file, text);
-    assert.equal(flagsFor(['--config-file', file]), flags, text);
+    assert.equal(flagsFor(['--config-file', file]), flags, String(text));
   }
 });
 

@@ -8,6 +8,7 @@
 // requests do during the first minutes.
 //
 // This file imports as little as possible, because everything loaded before the re-exec is loaded twice.
+import { decodeTextFile } from '@distrokv/base';
 import { cgroupMemoryLimit } from '@distrokv/env';
 import { parseByteSize } from '../../byte-size.ts';
 
@@ -80,7 +81,7 @@ function memoryLimitIn(args: readonly string[], env: NodeJS.ProcessEnv): string 
   try {
     // A pipe can be read only once.
     return statSync(file).isFile()
-      ? /^[^#\n]*memory-limit["']?: *["']?([\d.]+(?: ?[a-z]+)?)/im.exec(readFileSync(file, 'utf8'))?.[1]
+      ? /^[^#\n]*memory-limit["']?: *["']?([\d.]+(?: ?[a-z]+)?)/im.exec(decodeTextFile(readFileSync(file)))?.[1]
       : undefined;
   } catch {
     return undefined;

@@ -2,6 +2,7 @@
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { TextDecoder } from 'node:util';
+import { textFileEncoding } from '@distrokv/base';
 import { LineError } from './row.ts';
 
 /** The first bytes of formats that people mistake for an export. */
@@ -37,14 +38,11 @@ export async function* readText(path: string, encoding: string, onRead: (bytes: 
   yield decode();
 }
 
-/** Returns the standard name of the encoding that the file's first bytes show, or else of `fallback`. Throws LineError. */
+/** Returns the standard name of the encoding that the file's byte order mark names, or else of `fallback`. Throws LineError. */
 export async function encodingOf(path: string, fallback: string): Promise<string> {
-  const head = (await buffer(createReadStream(path, { end: 3 }))).toString('latin1');
-  for (const [magic, advice] of OTHER_FORMATS) if (head.startsWith(magic)) throw new LineError(1, advice);
-  if (head.startsWith('\xef\xbb\xbf')) return 'utf-8';
-  // Every format starts with ASCII, which has a zero byte in UTF-16.
-  if (head.startsWith('\xff\xfe') || head[1] === '\0') return 'utf-16le';
-  return head.startsWith('\xfe\xff') || head[0] === '\0' ? 'utf-16be' : new TextDecoder(fallback).encoding;
+  const head = await buffer(createReadStream(path, { end: 3 }));
+  for (const [magic, advice] of OTHER_FORMATS) if (head.toString('latin1').startsWith(magic)) throw new LineError(1, advice);
+  return new TextDecoder(textFileEncoding(head, fallback)).encoding;
 }
 
 function countLines(text: string): number {

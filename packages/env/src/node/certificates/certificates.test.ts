@@ -79,6 +79,9 @@ test('an error in a PEM file names the block and the cause', () => {
     [cert.slice(1) + cert, /block 1 \(CERTIFICATE\) has no BEGIN line$/],
     [cert.replace('\nMI', '\n?I'), /not valid base64$/],
     [new X509Certificate(cert).raw, /^the file has no PEM block.*convert DER/],
+    [Buffer.concat([Buffer.from(cert), Buffer.from(key, 'utf16le')]), /^the file mixes encodings/],
+    [Buffer.concat([Buffer.from(`\ufeff${cert}`, 'utf16le'), Buffer.from(key)]), /^the file mixes encodings/],
+    [Buffer.from(cert, 'utf16le').swap16(), /UTF-16 without a byte order mark: save all of it as UTF-8$/],
     [encrypted('pkcs8'), /^the file is encrypted: remove the passphrase/],
     [encrypted('sec1'), /^the file is encrypted: remove the passphrase/],
   ] as const;

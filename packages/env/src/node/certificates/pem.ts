@@ -1,5 +1,6 @@
 // Reads and writes PEM files (RFC 7468). The reader tolerates what editors, shells and templates produce: any line
 // ending, a byte order mark, UTF-16, indentation, text around the blocks, and no newline between concatenated files.
+import { decodeTextFile, textFileEncoding } from '@distrokv/base';
 
 export interface PemBlock {
   /** The block type, such as "CERTIFICATE". */
@@ -9,14 +10,17 @@ export interface PemBlock {
 
 /**
  * A boundary starts a line or directly follows another boundary, so a block that is commented out stays ignored.
- * The bytes above 0x7f are those of byte order marks, which concatenation leaves in the middle of a file.
+ * Concatenation leaves byte order marks in the middle of a file.
  */
-const BOUNDARY = /(?<=(?:^|-----)[ \t\xef\xbb\xbf\xfe\xff]*)-----(BEGIN|END) ([A-Z0-9 ]+)-----/gm;
+const BOUNDARY = /(?<=(?:^|-----)[ \t\uFEFF]*)-----(BEGIN|END) ([A-Z0-9 ]+)-----/gm;
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/;
 
-/** PEM is ASCII, so dropping the NUL bytes decodes UTF-16 of either byte order, also in a file of mixed encodings. */
-function textOf(file: Uint8Array): string {
-  return Buffer.from(file).toString('latin1').replaceAll('\0', '');
+/** Throws RangeError if a block is in another encoding than the file, because it would be skipped as if it were a comment. */
+function textOf(file: Uint8Array, what: string): string {
+  const foreignDashes = textFileEncoding(file) === 'utf-8' ? '-\0-\0-\0-\0-' : '-----';
+  if (Buffer.from(file).includes(foreignDashes))
+    throw new RangeError(`${what} mixes encodings, or is UTF-16 without a byte order mark: save all of it as UTF-8`);
+  return decodeTextFile(file);
 }
 
 /**
@@ -32,7 +36,7 @@ export function isText(file: Uint8Array): boolean {
  * truncated or corrupt. `what` names the file in the message.
  */
 export function pemBlocks(file: Uint8Array, what: string): PemBlock[] {
-  const text = textOf(file);
+  const text = textOf(file, what);
   const boundaries = [...text.matchAll(BOUNDARY)];
   const blocks: PemBlock[] = [];
   for (const [i, begin] of boundaries.entries()) {
@@ -61,7 +65,7 @@ export function encodePem({ label, der }: PemBlock): string {
  */
 export function normalizePem(file: Uint8Array, what: string): string {
   const blocks = pemBlocks(file, what);
-  if (blocks.length === 0 && textOf(file).includes('ENCRYPTED'))
+  if (blocks.length === 0 && textOf(file, what).includes('ENCRYPTED'))
     throw new RangeError(`${what} is encrypted: remove the passphrase with "openssl pkey"`);
   if (blocks.length === 0) throw new RangeError(`${what} has no PEM block ("-----BEGIN ..."): convert DER or PKCS #12 with openssl`);
   return blocks.map(encodePem).join('');

@@ -29,16 +29,10 @@ export interface RootPasswordOptions {
   readonly replica: Pick<Replica, 'isReady' | 'leader' | 'linearize' | 'propose' | 'status'>;
 }
 
-interface PasswordFile {
-  readonly password: string;
-  /** The line with its byte order mark or lone CR. Older versions stored that, and clients may send it, so it is kept. */
-  readonly verbatim: string;
-}
-
 export class RootPassword {
   readonly #options: RootPasswordOptions;
   /** The password and the stored hash that last matched, so that a poll runs bcrypt only after a change. */
-  #matched: { readonly verbatim: string; readonly hash: string } | undefined;
+  #matched: { readonly password: string; readonly hash: string } | undefined;
   #applying: Promise<void> | undefined;
   #timer: Timer | undefined;
   #lastWarning = '';
@@ -79,16 +73,15 @@ export class RootPassword {
     logger.info('enabled authentication with the password in --root-password-file');
   }
 
-  async #setPassword({ password, verbatim }: PasswordFile): Promise<void> {
+  async #setPassword(password: string): Promise<void> {
     const { auth, logger, passwords } = this.#options;
     const root = auth.user(ROOT);
     if (root !== undefined) {
       // Such a user authenticates only with a certificate, and cannot be given a password.
       if (root.options?.noPassword === true) return;
       const hash = fromUtf8(root.password);
-      if (this.#matched?.verbatim === verbatim && this.#matched.hash === hash) return;
-      for (const form of new Set([password, verbatim]))
-        if (await passwords.matches(form, root.password)) return void (this.#matched = { verbatim, hash });
+      if (this.#matched?.password === password && this.#matched.hash === hash) return;
+      if (await passwords.matches(password, root.password)) return void (this.#matched = { password, hash });
     }
     const hash = await passwords.hash(password);
     const fields = { name: ROOT, hashedPassword: Buffer.from(hash).toString('base64') };
@@ -97,7 +90,7 @@ export class RootPassword {
       await this.#propose({ method: 'userChangePassword', request: pb.AuthUserChangePasswordRequest.create(fields) });
       logger.info('changed the password of root to the one in --root-password-file');
     }
-    this.#matched = { verbatim, hash: fromUtf8(hash) };
+    this.#matched = { password, hash: fromUtf8(hash) };
   }
 
   async #propose(request: AuthChange): Promise<void> {
@@ -105,7 +98,7 @@ export class RootPassword {
     await replica.propose({ kind: 'auth', request }, auth.isOn ? new Principal(auth, ROOT) : undefined);
   }
 
-  async #read(): Promise<PasswordFile> {
+  async #read(): Promise<string> {
     const { env, path } = this.#options;
     const invalid = (reason: string): ServerError => new ServerError('invalid-config', `root-password-file: ${reason}`);
     const bytes = await env.fs.readFile(path, MAX_FILE_BYTES).catch((error: unknown) => Promise.reject(invalid(messageOf(error))));
@@ -113,7 +106,7 @@ export class RootPassword {
     const length = Buffer.byteLength(password);
     if (length === 0 || length > MAX_PASSWORD_BYTES)
       throw invalid(`the first line of ${path} has ${length} bytes: it must be a password of 1 to ${MAX_PASSWORD_BYTES} bytes`);
-    return { password, verbatim: fromUtf8(bytes).split(/\r?\n/)[0] ?? '' };
+    return password;
   }
 
   #warn(error: unknown): void {
