@@ -189,7 +189,7 @@ const prefixedWorkers = {
 };
 
 /** These chunks are almost all library code that few applications load, so size matters more than readability. */
-const libraryChunks = new Set(['aws-sdk', 'config-file', 'crl', 'web-socket']);
+const libraryChunks = new Set(['aws-sdk', 'config-file', 'crl', 'jwt', 'web-socket']);
 
 const minifiedLibraries = {
   name: 'minified-libraries',

@@ -1,6 +1,7 @@
 // Tests issuing and verifying JWTs with every signing method, and the errors for unsuitable keys.
 import assert from 'node:assert/strict';
 import { type KeyPairKeyObjectResult, createHmac, generateKeyPairSync } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import { type MemoryEnv, createMemoryEnv } from '@distrokv/env';
@@ -80,6 +81,17 @@ for (const method of signMethods) {
   });
 }
 
+test('the tokens that a released version issued stay valid, also if the secret is a PEM file', async () => {
+  const { env, auth } = setUp();
+  const samples = readFileSync(new URL('../../../testdata/released-tokens.json', import.meta.url), 'utf8');
+  for (const { signMethod, key, token } of JSON.parse(samples) as (JwtConfig & Record<'key' | 'token', string>)[]) {
+    const file = await write(env, `/${signMethod}`, key);
+    const keyFile = signMethod.startsWith('HS') ? { privateKeyFile: file } : { publicKeyFile: file };
+    const tokens = (await loadJwtTokens(env, { signMethod, ttlMs: TTL_MS, ...keyFile }))(auth as Auth);
+    assert.equal(tokens.ownerOf(token)?.name, 'alice', signMethod);
+  }
+});
+
 test('a token with a different algorithm is rejected, even if it is signed with the public key as an HMAC secret', async () => {
   const tokens = await setUp().open('RS256');
   const body = [{ alg: 'HS256' }, { username: 'root', revision: 7 }].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'));
@@ -132,10 +144,8 @@ test('a missing or unsuitable key is reported in a one-line error', async () => 
   const assertRejected = async (config: Partial<JwtConfig>, message: RegExp): Promise<void> => {
     await assert.rejects(loadJwtTokens(env, { signMethod: 'ES256', ttlMs: TTL_MS, ...config }), { code: 'invalid-config', message });
   };
-  await assertRejected(
-    { privateKeyFile: other },
-    /^auth-token: ES256 requires a key of type prime256v1, but the key file has type secp384r1$/,
-  );
+  await assertRejected({ privateKeyFile: other }, /^auth-token: Invalid public key provided for algorithms ES256\.$/);
+  await assertRejected({ publicKeyFile }, /^auth-token: Invalid public key provided for algorithms ES256\.$/);
   await assertRejected({ signMethod: 'RS256' }, /^auth-token: RS256 requires a key: set priv-key=/);
   await assertRejected({ signMethod: 'HS256', publicKeyFile }, /^auth-token: HS256 requires a secret/);
   await assertRejected({ privateKeyFile: '/none' }, /^auth-token: .*\/none/);
