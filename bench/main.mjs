@@ -28,7 +28,7 @@ const summaries = {
   app: 'starts, listings and single calls of the TypeScript API, compared with SQLite and Redis',
   breadth: 'every feature of the TypeScript API and the main commands, at two sizes, compared with SQLite, Redis and etcd',
   queue: 'jobs per second compared with BullMQ, the cost of a job after a million others, groups, and listings',
-  mechanisms: 'CPU time saved by the row cache, cached counts and the HTTP fast path',
+  mechanisms: 'CPU time saved by the row cache and cached counts',
   engine: 'the storage engine, compared with LevelDB and LMDB',
   manual: 'all benchmarks that the README and docs/performance.md show, on one commit',
   report: 'not a benchmark: updates the tables and the charts in the docs from the saved results',

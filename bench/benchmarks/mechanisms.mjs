@@ -1,7 +1,6 @@
 // Measures what optional optimizations gain, by comparing the build with a copy in which one of them is switched off.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import http from 'node:http';
 import { join } from 'node:path';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { forEachConcurrently } from '../lib/async.mjs';
@@ -31,7 +30,6 @@ const mechanisms = {
   'row-cache': { patches: NO_ROWS, prepare: gets },
   'range-summaries': { patches: [[/summary\.scanCost < MIN_SCAN_COST[$\d]*/, 'true']], prepare: lists },
   'segment-counts': { patches: [[/&& isUseful\)/, '&& false)']], prepare: firstPages },
-  'http-fast-path': { patches: [[/get allowsFastPath\(\) \{/, '$& return false;']], prepare: gatewayCalls },
 };
 
 export const description = `Two stores run side by side, one with the mechanism and one without, and take the same load in turn. The result
@@ -152,19 +150,4 @@ async function firstPages(build, cleanup) {
   let pages = 0;
   const read = () => range(channel, { key: loadKey((++pages * 7919) % KEYS), rangeEnd: Uint8Array.of(0), limit: 500 });
   return { cpuUs, workloads: { 'first page of 500, from a new key': repeat(1, read) } };
-}
-
-async function gatewayCalls(build, cleanup) {
-  const { endpoints, cpuUs } = await startServer(build, cleanup);
-  const agent = cleanup.adopt(new http.Agent({ keepAlive: true }), (each) => each.destroy());
-  const calls = (method, fields) =>
-    repeat(32, async (i) => {
-      const body = JSON.stringify({ key: loadKey(i % 1000).toString('base64'), ...fields });
-      const response = await new Promise((resolve, reject) =>
-        http.request(`http://${endpoints[0]}/v3/kv/${method}`, { method: 'POST', agent }, resolve).on('error', reject).end(body),
-      );
-      await response.toArray();
-      assert.equal(response.statusCode, 200);
-    });
-  return { cpuUs, workloads: { put: calls('put', { value: VALUE.toString('base64') }), range: calls('range') } };
 }

@@ -272,6 +272,13 @@ describe('raw HTTP/1.1 requests', () => {
     );
   });
 
+  test('a pipelined request is executed after the one before it', async () => {
+    const keys = Array.from({ length: 20 }, (_, i) => btoa(`pipelined ${i}`));
+    const calls = keys.flatMap((key) => ['put', 'range'].map((method) => post(`/v3/kv/${method}`, `{"key":"${key}"}`)));
+    const text = await send(calls.length + 1, calls.join('') + range);
+    assert.deepEqual([...text.matchAll(/"kvs":\[\{"key":"([^"]+)"/g)].map(([, key]) => key).slice(0, keys.length), keys);
+  });
+
   test('a request that is split across TCP writes is served like a complete one', async () => {
     const head = range.indexOf('{');
     for (const cut of [1, 5, 20, head - 2, head, head + 3, range.length - 1])
@@ -288,6 +295,8 @@ describe('raw HTTP/1.1 requests', () => {
   test('a request with an h2c upgrade header is served over HTTP/1.1', async () => {
     const upgradeHeaders = 'Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\n';
     assert.deepEqual(statuses(await send(2, post('/v3/kv/range', '{"key":"YQ=="}', upgradeHeaders), range)), ['200', '200']);
+    const pipelined = range + range + post('/v3/kv/range', '{"key":"YQ=="}', upgradeHeaders) + range;
+    assert.deepEqual(statuses(await send(4, pipelined)), ['200', '200', '200', '200']);
   });
 
   test('a request with ambiguous framing is rejected with status 400', async () => {

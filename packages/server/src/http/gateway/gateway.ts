@@ -50,7 +50,7 @@ const statuses: Partial<Record<number, number>> = {
 };
 
 /** Receives the result of a unary call: the HTTP status and the JSON body, which is chunked if it is large. */
-export type OnResponse = (status: number, json: string | AsyncIterable<string>, wwwAuthenticate?: string) => void;
+type OnResponse = (status: number, json: string | AsyncIterable<string>, wwwAuthenticate?: string) => void;
 
 /** JSON requests as Latin-1 strings, with one character per byte. */
 type Requests = AsyncIterable<string> | Iterable<string>;
@@ -81,7 +81,7 @@ export class Gateway {
   };
 
   /** Starts a unary call. `method` is a gRPC path. Returns a function that cancels the call. */
-  call(method: string, body: Uint8Array, { peer, metadata }: GatewayCaller, onResponse: OnResponse): () => void {
+  #call(method: string, body: Uint8Array, { peer, metadata }: GatewayCaller, onResponse: OnResponse): () => void {
     const { request, response } = methodSchema(method);
     let responseBytes: Uint8Array | undefined;
     let call: LocalCall | undefined;
@@ -161,7 +161,7 @@ export class Gateway {
     }
     if (!schema.isUnary) return this.#stream(method, caller, request, [latin1(body)]);
     return new Promise((resolve) => {
-      const cancel = this.call(method, body, caller, (status, json, wwwAuthenticate) => {
+      const cancel = this.#call(method, body, caller, (status, json, wwwAuthenticate) => {
         const headers = status === 200 ? successHeaders : errorHeaders;
         resolve({
           status,

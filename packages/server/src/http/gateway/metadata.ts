@@ -2,10 +2,10 @@
 import type { HttpRequest } from '../../common/http-types.ts';
 
 /** A header with this prefix becomes metadata under the rest of its name. */
-export const METADATA_PREFIX = 'grpc-metadata-';
+const METADATA_PREFIX = 'grpc-metadata-';
 
 /** The metadata that carries the `User-Agent` header. */
-export const USER_AGENT = 'grpcgateway-user-agent';
+const USER_AGENT = 'grpcgateway-user-agent';
 
 export function userAgentOf(metadata: readonly string[]): string | undefined {
   return metadata.find((_, i) => i % 2 === 1 && metadata[i - 1] === USER_AGENT);
