@@ -6,7 +6,13 @@ import { fileURLToPath } from 'node:url';
 import { chapterFiles, chapterPages } from './chapters.mjs';
 
 /** The source directories of the page, relative to the repository root. */
-const sources = ['packages/dashboard/src/page', 'packages/base/src', 'packages/pictures/src', 'packages/queue-store/src'];
+const sources = [
+  'packages/dashboard/src/page',
+  'packages/base/src',
+  'packages/pictures/src',
+  'packages/proto/src',
+  'packages/queue-store/src',
+];
 /** One file from each library that is bundled into the page. The license notices are derived from these paths. */
 export const pageLibraries = ['node_modules/cborg/package.json', 'node_modules/preact/package.json'];
 
@@ -38,7 +44,7 @@ async function bundleScript(root) {
     // Use the sources, because the page is bundled before the workspaces are compiled.
     resolve: {
       alias: Object.fromEntries(
-        ['base', 'pictures', 'queue-store'].map((name) => [`@distrokv/${name}`, `${root}/packages/${name}/src/index.ts`]),
+        ['base', 'pictures', 'proto', 'queue-store'].map((name) => [`@distrokv/${name}`, `${root}/packages/${name}/src/index.ts`]),
       ),
     },
     checks: { bundlerTimings: false }, // A slow machine is no reason to warn.

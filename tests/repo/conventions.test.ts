@@ -11,7 +11,7 @@ const root = fileURLToPath(new URL('../../../', import.meta.url));
 const allowedDependencies: Readonly<Record<string, readonly string[]>> = {
   base: [],
   pictures: [],
-  dashboard: ['pictures', 'queue-store'],
+  dashboard: ['pictures', 'proto', 'queue-store'],
   env: [],
   'log-file': ['env'],
   lsm: ['env', 'log-file'],

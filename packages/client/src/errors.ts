@@ -1,6 +1,7 @@
 // The error type of the low-level client.
 import { CodedError, type CodedErrorOptions, shareAcrossBundles } from '@distrokv/base';
 import type { ConnectionFailure, StatusName } from '@distrokv/grpc';
+import { type Refusal, type RefusalCode, refusalOf } from '@distrokv/proto';
 import type { RequestSummary } from './request-summary.ts';
 
 /**
@@ -37,6 +38,10 @@ export interface ClientErrorOptions extends CodedErrorOptions {
   readonly reasons?: readonly FailureReason[];
   /** @internal */
   readonly request?: RequestSummary | undefined;
+  /** @internal */
+  readonly refusals?: readonly Refusal[];
+  /** @internal */
+  readonly lossReason?: string;
 }
 
 /**
@@ -82,6 +87,19 @@ export class ClientError extends CodedError<ClientErrorCode> {
    * @internal
    */
   declare readonly request: RequestSummary | undefined;
+  /**
+   * What the servers that were tried have answered. By default, these are the refusals of the cause, or else the one that
+   * the message of a `refused` error stands for.
+   *
+   * @internal
+   */
+  declare readonly refusals: readonly Refusal[];
+  /**
+   * For `unknown-outcome`, why there was no response.
+   *
+   * @internal
+   */
+  declare readonly lossReason: string | undefined;
 
   static {
     shareAcrossBundles(this, 'ClientError');
@@ -94,6 +112,38 @@ export class ClientError extends CodedError<ClientErrorCode> {
     this.compactRevision = options.compactRevision;
     this.reasons = options.reasons ?? [];
     this.maybeApplied = options.maybeApplied ?? code === 'unknown-outcome';
-    Object.defineProperties(this, { request: { value: options.request }, isResolvable: { value: options.isResolvable === true } });
+    const refusals = options.refusals ?? defaultRefusals(code, message, options.cause);
+    Object.defineProperties(this, {
+      request: { value: options.request },
+      isResolvable: { value: options.isResolvable === true },
+      refusals: { value: refusals },
+      lossReason: { value: options.lossReason },
+    });
   }
+}
+
+function defaultRefusals(code: ClientErrorCode, message: string, cause: unknown): readonly Refusal[] {
+  // The cause of a cancelled call is the reason of its signal, which may be the error of another call.
+  if (cause instanceof ClientError && code !== 'cancelled') return cause.refusals;
+  return code === 'refused' ? refusalsIn(message) : [];
+}
+
+/** @internal */
+export function refusalsIn(serverMessage: string): Refusal[] {
+  const refusal = refusalOf(serverMessage);
+  return refusal === undefined ? [] : [refusal];
+}
+
+/**
+ * Returns the first refusal of a ClientError that has one of these codes.
+ *
+ * @internal
+ */
+export function findRefusal(error: unknown, ...codes: readonly RefusalCode[]): Refusal | undefined {
+  return error instanceof ClientError ? error.refusals.find(({ code }) => codes.includes(code)) : undefined;
+}
+
+/** @internal */
+export function isRefusal(error: unknown, ...codes: readonly RefusalCode[]): boolean {
+  return findRefusal(error, ...codes) !== undefined;
 }

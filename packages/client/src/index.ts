@@ -18,7 +18,14 @@ export { moveLeader, type MoveLeaderOptions } from './move-leader.ts';
 export type { CallOptions, PoolOptions, TlsOptions } from './pool.ts';
 export type { ListQuotasOptions, QuotaCalls, SetQuotaOptions, SetRateLimitOptions } from './quotas.ts';
 export { Backoff, type RetryOptions, retry } from './retry.ts';
-export { type FailureClass, classifyFailure, isTemporaryFailure, isThrottled } from './retry-policy.ts';
+export {
+  type FailureClass,
+  OVER_A_SIZE_LIMIT,
+  OVER_THE_BYTE_LIMIT,
+  classifyFailure,
+  isTemporaryFailure,
+  isThrottled,
+} from './retry-policy.ts';
 export type { WatchOptions } from './watch.ts';
 export { type SnapshotOptions, snapshot } from './snapshot.ts';
 export { type BytesLike, type KeySelection, keyRange } from './key-range.ts';

@@ -6,7 +6,7 @@
 // reconnect or a history compaction.
 import type { Timer } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { ClientError } from './errors.ts';
+import { isRefusal } from './errors.ts';
 import type { Pool } from './pool.ts';
 
 const POLL_INTERVAL_MS = 1000;
@@ -65,7 +65,7 @@ export class KeyMonitor {
       ({ responses } = await this.#pool.call(pb.KV.methods.txn, { compare: [], success, failure: [] }, 'read'));
     } catch (error) {
       // A failed read says nothing about the keys, and the next poll repeats it. An outage that lasts ends the lease.
-      if (error instanceof ClientError && /too many operations/.test(error.message)) this.#batchKeys = Math.ceil(batch.length / 2);
+      if (isRefusal(error, 'too-many-operations')) this.#batchKeys = Math.ceil(batch.length / 2);
       return;
     }
     for (const [i, monitored] of batch.entries()) {

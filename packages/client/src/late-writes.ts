@@ -4,12 +4,12 @@
 // Any later write starts that, which needs no timer, and costs a client that writes no more nothing.
 import { compareBytes } from '@distrokv/base';
 import { keyspb } from '@distrokv/proto';
-import { ClientError } from './errors.ts';
+import { ClientError, isRefusal } from './errors.ts';
 import type { Pool } from './pool.ts';
 import { summarizeRequest } from './request-summary.ts';
 
 /** The session has ended, the slot has a later write, or the store has been replaced by one without sessions. */
-const CAN_NEVER_APPLY = /^etcdserver: (write session not found|write number already used)/;
+const CAN_NEVER_APPLY = ['session-not-found', 'write-number-used'] as const;
 
 export class LateWrites {
   readonly #pool: Pool;
@@ -51,7 +51,7 @@ export class LateWrites {
     try {
       await this.#pool.call(keyspb.Keys.methods.resolveWrite, id, 'read', { waitsOutOutages: true });
     } catch (error) {
-      if (!(error instanceof ClientError && (CAN_NEVER_APPLY.test(error.message) || error.status === 'unimplemented'))) throw error;
+      if (!(error instanceof ClientError && (isRefusal(error, ...CAN_NEVER_APPLY) || error.status === 'unimplemented'))) throw error;
     }
     if (this.#ids.get(id.slot) === id) this.#ids.delete(id.slot);
   }

@@ -9,7 +9,8 @@
 //    will (`writer.ts`). This counts only if no proxy on the connection strips such numbers (`number-probe.ts`).
 import { NO_DNS_ANSWER } from '@distrokv/env';
 import type { GrpcError, StatusName } from '@distrokv/grpc';
-import { ClientError } from './errors.ts';
+import { type RefusalCode, hasEtcdPrefix, isRefusalText } from '@distrokv/proto';
+import { ClientError, refusalsIn } from './errors.ts';
 import { summarizeRequest } from './request-summary.ts';
 
 /**
@@ -30,14 +31,10 @@ export interface Attempt {
   readonly request?: unknown;
 }
 
-/** Errors from the server have etcd's prefix. Those without it may come from the transport or from a proxy. */
-const SERVER_PREFIX = 'etcdserver:';
 /** The server stopped waiting for a proposal, or got a second copy of a write from a proxy. */
-const UNDECIDED = /^etcdserver: (request timed out|server stopped|leader changed|write number already used)/;
-/** etcd may apply the write that takes it over its quota, and then return this. */
-const NO_SPACE = 'etcdserver: mvcc: database space exceeded';
+const UNDECIDED: readonly RefusalCode[] = ['timed-out', 'transfer-timed-out', 'stopped', 'leader-changed', 'write-number-used'];
 /** The refusals that have no prefix, and a status that a failure after the execution can have too. */
-const NOT_EXECUTED = /^raft proposal dropped|^grpc: received message .*larger than max|the request was not executed/;
+const NOT_EXECUTED: readonly RefusalCode[] = ['proposal-dropped', 'received-too-large', 'decompressed-too-large', 'not-executed'];
 /** The statuses that object to the request or its sender. No transport reports a lost response with them. */
 const REJECTIONS: ReadonlySet<StatusName> = new Set([
   'already-exists',
@@ -52,22 +49,32 @@ const REJECTIONS: ReadonlySet<StatusName> = new Set([
 
 /** Whether a server has answered in place of executing the request. */
 export function isRejection({ code, message }: GrpcError, kind: CallKind): boolean {
-  if (!message.startsWith(SERVER_PREFIX)) return REJECTIONS.has(code) || NOT_EXECUTED.test(message);
-  return !UNDECIDED.test(message) && !(kind === 'etcd-write' && message === NO_SPACE);
+  if (!hasEtcdPrefix(message)) return REJECTIONS.has(code) || isRefusalText(message, ...NOT_EXECUTED);
+  // etcd may apply the write that takes it over its quota, and then refuse it.
+  if (kind === 'etcd-write' && isRefusalText(message, 'no-space')) return false;
+  return !isRefusalText(message, ...UNDECIDED);
 }
 
 /** Translates a gRPC status into a ClientError. See ClientErrorCode for the meaning of each code. */
 export function toClientError(error: GrpcError, { endpoint, kind, timeoutMs, aborted, isClosed = false, request }: Attempt): ClientError {
   const { code: status, message, neverSent } = error;
   const maybeApplied = kind !== 'read' && !neverSent && !isRejection(error, kind);
-  const options = { cause: error, status, endpoint, reasons: reasonsOf(error), maybeApplied, isResolvable: kind === 'numbered-write' };
+  const options = {
+    cause: error,
+    status,
+    endpoint,
+    reasons: reasonsOf(error),
+    refusals: refusalsIn(message),
+    maybeApplied,
+    isResolvable: kind === 'numbered-write',
+  };
   const refused = (): ClientError => new ClientError('refused', message, { ...options, request: summarizeRequest(request) });
   const noResponse = (reason: string): ClientError =>
     maybeApplied
-      ? new ClientError('unknown-outcome', `${endpoint}: ${reason}; ${READ_IT_BACK}`, options)
+      ? new ClientError('unknown-outcome', `${endpoint}: ${reason}; ${READ_IT_BACK}`, { ...options, lossReason: reason })
       : new ClientError('no-answer', `${endpoint}: ${reason}`, options);
   if (isClosed) return closedError({ cause: error, maybeApplied });
-  if (message.startsWith(SERVER_PREFIX)) return maybeApplied && UNDECIDED.test(message) ? noResponse(message) : refused();
+  if (hasEtcdPrefix(message)) return maybeApplied && isRefusalText(message, ...UNDECIDED) ? noResponse(message) : refused();
   switch (status) {
     case 'cancelled':
       // If the caller did not cancel, the server is shutting down and dropping its calls.
@@ -92,7 +99,7 @@ function reasonsOf({ code, message, neverSent, connectionFailure, cause }: GrpcE
   // See `LocalServer.connect`.
   if (cause instanceof Error && 'reason' in cause && cause.reason === 'stopped') return ['stopped'];
   // An error with etcd's prefix is the server's response, whatever its status.
-  return code === 'deadline-exceeded' && !neverSent && !message.startsWith(SERVER_PREFIX) ? ['response-timeout'] : [];
+  return code === 'deadline-exceeded' && !neverSent && !hasEtcdPrefix(message) ? ['response-timeout'] : [];
 }
 
 /** Returns the error of a call that has had an effect, or may have, apart from the request that failed with `error`. */
@@ -112,12 +119,14 @@ export function afterEffect(error: ClientError): ClientError {
 export function afterBarring(loss: ClientError, code: 'refused' | 'unreachable'): ClientError {
   const { status, endpoint, request } = loss;
   const options = { cause: loss, ...(status && { status }), ...(endpoint && { endpoint }), request };
-  return new ClientError(code, loss.message.replace(READ_IT_BACK, 'the write was not applied, and is safe to repeat'), options);
+  const message =
+    loss.lossReason === undefined ? loss.message : `${endpoint}: ${loss.lossReason}; the write was not applied, and is safe to repeat`;
+  return new ClientError(code, message, options);
 }
 
 /** The error for a call that timed out before it had a connection. */
 export function connectTimeoutError(endpoint: string, timeoutMs: number, cause?: GrpcError, isLookingUp = false): ClientError {
-  const detail = isLookingUp || cause?.message.endsWith(NO_DNS_ANSWER) === true ? `: ${NO_DNS_ANSWER}` : '';
+  const detail = isLookingUp || cause?.connectionFailure === 'no-dns-answer' ? `: ${NO_DNS_ANSWER}` : '';
   const options = { endpoint, status: 'deadline-exceeded', ...(cause && { cause }) } as const;
   return new ClientError('unreachable', `${endpoint}: no connection within ${timeoutMs} ms${detail}`, options);
 }

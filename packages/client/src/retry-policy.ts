@@ -1,6 +1,7 @@
 // The retry policy of the client, the typed API and the CLI. It decides whether a failed call may be retried at once on
 // another endpoint, later (`retry.ts` has the loop), or not at all. `outcome.ts` says whether the call had an effect.
-import { ClientError } from './errors.ts';
+import { type RefusalCode } from '@distrokv/proto';
+import { ClientError, isRefusal } from './errors.ts';
 import type { CallKind } from './outcome.ts';
 
 /**
@@ -16,14 +17,23 @@ export type RetryDecision = 'retry' | 'fail' | 'pass-through';
  * Errors about the member itself, returned before it executes anything: it has no leader, its disk is full, or it is a
  * learner.
  */
-const MEMBER_CANNOT_SERVE = /^etcdserver: (no leader|mvcc: database space exceeded|rpc not supported for learner)/;
-/** A learner's error says nothing about the cluster, because a voter may be reachable a moment later. */
-const LEARNER = /rpc not supported for learner/;
-const TOO_MANY_REQUESTS = 'etcdserver: too many requests';
+const MEMBER_CANNOT_SERVE: readonly RefusalCode[] = ['no-leader', 'no-space', 'learner'];
+const EXHAUSTED: readonly RefusalCode[] = ['quota-exceeded', 'no-space', 'corrupt'];
 
-/** A quota comes first, because the prefix in its message may be any text. */
-const EXHAUSTED = /etcdserver: (quota exceeded|mvcc: database space exceeded|corrupt cluster)/;
-const OVER_A_SIZE_LIMIT = /too large|larger than max|too many operations|response exceeds/;
+/** The refusals of a request that has too many bytes. */
+export const OVER_THE_BYTE_LIMIT: readonly RefusalCode[] = [
+  'request-too-large',
+  'received-too-large',
+  'decompressed-too-large',
+  'sent-too-large',
+];
+/** The refusals of a request that exceeds any limit on its size. */
+export const OVER_A_SIZE_LIMIT: readonly RefusalCode[] = [
+  ...OVER_THE_BYTE_LIMIT,
+  'too-many-operations',
+  'lease-ttl-too-large',
+  'too-large',
+];
 
 /**
  * What a failure means for a caller that could try again.
@@ -40,12 +50,12 @@ export type FailureClass = 'outage' | 'overload' | 'exhausted' | 'permanent';
 export function classifyFailure(error: unknown): FailureClass {
   const failure = error instanceof Error && !(error instanceof ClientError) ? error.cause : error;
   if (!(failure instanceof ClientError) || failure.reasons.includes('stopped')) return 'permanent';
-  const { code, status, message } = failure;
+  const { code, status } = failure;
   if (isUnavailable(failure) || code === 'unknown-outcome') return 'outage';
   if (code !== 'refused') return 'permanent';
-  if (EXHAUSTED.test(message)) return 'exhausted';
-  if (OVER_A_SIZE_LIMIT.test(message)) return 'permanent';
-  if (status === 'resource-exhausted' || status === 'aborted' || message === TOO_MANY_REQUESTS) return 'overload';
+  if (isRefusal(failure, ...EXHAUSTED)) return 'exhausted';
+  if (isRefusal(failure, ...OVER_A_SIZE_LIMIT, 'response-too-large')) return 'permanent';
+  if (status === 'resource-exhausted' || status === 'aborted' || isThrottled(failure)) return 'overload';
   // A reset stream or a proxy's error arrives as `internal` or `unknown`.
   return status === 'internal' || status === 'unknown' || status === 'deadline-exceeded' ? 'outage' : 'permanent';
 }
@@ -58,12 +68,13 @@ export function isTemporaryFailure(error: unknown): boolean {
 
 /** Whether the server turned the request away, without any effect, because of a rate limit or its load. */
 export function isThrottled(error: unknown): boolean {
-  return error instanceof ClientError && error.message === TOO_MANY_REQUESTS;
+  return error instanceof ClientError && error.code === 'refused' && isRefusal(error, 'too-many-requests');
 }
 
 /** Whether a member turned the request away, without any effect, because it has no leader. Other endpoints may be down. */
 export function isLeaderless(error: unknown): boolean {
-  return mayResendAfterOutage(error) && /etcdserver: no leader(;|$)/.test((error as ClientError).message);
+  // A member that is catching up, or that has stepped aside, gives the same refusal with a detail.
+  return mayResendAfterOutage(error) && (error as ClientError).refusals.some(({ code, detail }) => code === 'no-leader' && detail === '');
 }
 
 /** Whether the cluster was unavailable, and the call is safe to send again. */
@@ -79,7 +90,7 @@ export function decideRetry(failure: ClientError, kind: CallKind): RetryDecision
       return 'retry';
     case 'refused':
       // A server that does not implement the method is on the wrong port or runs an older version.
-      if (MEMBER_CANNOT_SERVE.test(failure.message) || failure.status === 'unimplemented') return 'retry';
+      if (isRefusal(failure, ...MEMBER_CANNOT_SERVE) || failure.status === 'unimplemented') return 'retry';
       if (kind === 'read' && failure.status === 'unavailable') return 'retry';
       return isThrottled(failure) ? 'fail' : 'pass-through';
     default:
@@ -97,11 +108,13 @@ export function combineFailures(failures: readonly ClientError[]): ClientError {
   const last = failures[failures.length - 1] as ClientError;
   if (failures.every(({ message }) => message === last.message)) return last;
   const messages = failures.map((failure) => (failure.code === 'refused' ? `${failure.endpoint}: ${failure.message}` : failure.message));
-  const voterFailures = failures.filter(({ message }) => !LEARNER.test(message));
+  // A learner's error says nothing about the cluster, because a voter may be reachable a moment later.
+  const voterFailures = failures.filter((failure) => !isRefusal(failure, 'learner'));
   const worst = voterFailures.find(({ code }) => code !== 'unreachable') ?? voterFailures[0] ?? last;
   return new ClientError(worst.code, messages.join('; '), {
     cause: last,
     reasons: failures.flatMap(({ reasons }) => reasons),
+    refusals: failures.flatMap(({ refusals }) => refusals),
     ...(worst.status && { status: worst.status }),
     ...(worst.endpoint && { endpoint: worst.endpoint }),
   });

@@ -1,6 +1,7 @@
 // Supplies the auth token for each call. It exchanges the user name and password for a token, caches it, and fetches a
 // new one when a server rejects it. While authentication is disabled, calls carry no token.
-import { ClientError } from './errors.ts';
+import { isRefusalText } from '@distrokv/proto';
+import { ClientError, isRefusal } from './errors.ts';
 import { LinkedSignal } from './linked-signal.ts';
 import { cancelledError } from './outcome.ts';
 
@@ -8,8 +9,7 @@ import { cancelledError } from './outcome.ts';
  * Errors that a server returns before it executes a request, so a retry is safe: the token has expired, predates a
  * change to users or roles, or is missing because authentication was enabled in the meantime.
  */
-const TOKEN_REJECTED = /etcdserver: (invalid auth token|revision of auth store is old|user name is empty)/;
-const AUTH_DISABLED = 'etcdserver: authentication is not enabled';
+const TOKEN_REJECTED = ['invalid-auth-token', 'auth-old-revision', 'user-empty'] as const;
 /** A member forgets its tokens when it restarts, so during a rolling restart even a new token can be rejected. */
 const MAX_TOKENS_PER_CALL = 6;
 
@@ -44,8 +44,8 @@ export class TokenSource {
       } catch (error) {
         const isRejected =
           error instanceof ClientError &&
-          TOKEN_REJECTED.test(error.message) &&
-          (await unlessCancelled(this.invalidateIfRejected(error.message, metadata), signal));
+          isRefusal(error, ...TOKEN_REJECTED) &&
+          (await unlessCancelled(this.#invalidate(metadata), signal));
         if (!isRejected || tokens === MAX_TOKENS_PER_CALL) throw error;
         if (!mayRepeat)
           throw new ClientError('unreachable', `${error.message}; the write was not applied, and is safe to repeat`, { cause: error });
@@ -54,11 +54,15 @@ export class TokenSource {
   }
 
   /**
-   * Returns whether `errorMessage` rejects the token in `sentMetadata`. If it does, the next call gets a new token. A
+   * Returns whether `serverMessage` rejects the token in `sentMetadata`. If it does, the next call gets a new token. A
    * fixed token cannot be refreshed, so the result is then always false.
    */
-  async invalidateIfRejected(errorMessage: string, sentMetadata: Readonly<Record<string, string>>): Promise<boolean> {
-    if (typeof this.#source === 'string' || !TOKEN_REJECTED.test(errorMessage)) return false;
+  async invalidateIfRejected(serverMessage: string, sentMetadata: Readonly<Record<string, string>>): Promise<boolean> {
+    return isRefusalText(serverMessage, ...TOKEN_REJECTED) && this.#invalidate(sentMetadata);
+  }
+
+  async #invalidate(sentMetadata: Readonly<Record<string, string>>): Promise<boolean> {
+    if (typeof this.#source === 'string') return false;
     // Many concurrent calls can fail with the same token. Only the first discards it.
     if ((await this.metadata())['token'] === sentMetadata['token']) this.#token = undefined;
     return true;
@@ -69,7 +73,7 @@ export class TokenSource {
     try {
       return await this.#source();
     } catch (error) {
-      if (error instanceof ClientError && error.message === AUTH_DISABLED) return '';
+      if (isRefusal(error, 'auth-not-enabled')) return '';
       throw error;
     }
   }

@@ -1,6 +1,6 @@
 // Hands out the numbers of writes. It opens a session when one is needed, and queues writes while none of its slots is free.
 import { GrpcError } from '@distrokv/grpc';
-import { SESSION_SLOTS, keyspb } from '@distrokv/proto';
+import { SESSION_SLOTS, keyspb, hasEtcdPrefix } from '@distrokv/proto';
 import { ClientError } from './errors.ts';
 import type { Send } from './hedged-call.ts';
 import type { Pool } from './pool.ts';
@@ -118,7 +118,7 @@ export class WriteSlots {
 
 /** `permission-denied` without etcd's prefix comes from a proxy that allows only the methods which it knows. */
 function meansUnsupported({ code, message }: GrpcError): boolean {
-  return !message.startsWith('etcdserver:') && (code === 'unimplemented' || code === 'failed-precondition' || code === 'permission-denied');
+  return !hasEtcdPrefix(message) && (code === 'unimplemented' || code === 'failed-precondition' || code === 'permission-denied');
 }
 
 export function notAppliedInTime({ endpoints }: Pool): ClientError {

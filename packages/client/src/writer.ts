@@ -8,7 +8,6 @@
 // A pipelined write also carries its place, with which the member keeps it in order (`server/src/consensus/replica/write-pipelines.ts`).
 import { VarintReader } from '@distrokv/base';
 import {
-  MALFORMED_NUMBER,
   type Method,
   NumberedWrite,
   type PipelinePlace,
@@ -21,7 +20,7 @@ import {
   txnSummary,
   withNumbers,
 } from '@distrokv/proto';
-import { ClientError } from './errors.ts';
+import { ClientError, isRefusal } from './errors.ts';
 import { LateWrites } from './late-writes.ts';
 import { LinkedSignal } from './linked-signal.ts';
 import { afterBarring, afterEffect } from './outcome.ts';
@@ -46,8 +45,6 @@ export const PUT: WriteKind<pb.PutRequest, pb.PutResponse> = kindOf(pb.KV.method
 export const DELETE: WriteKind<pb.DeleteRangeRequest, pb.DeleteRangeResponse> = kindOf(pb.KV.methods.deleteRange, deleteSummary);
 export const TXN: WriteKind<pb.TxnRequest, pb.TxnResponse> = kindOf(pb.KV.methods.txn, txnSummary);
 export const CHANGES: WriteKind<keyspb.WriteRequest, keyspb.WriteResponse> = kindOf(keyspb.Keys.methods.write, changesSummary);
-
-const SESSION_NOT_FOUND = 'etcdserver: write session not found';
 
 const MAX_UNEXPLAINED_LOSSES = 2;
 /** How long to send no places after a member has rejected one, as one of the previous release does during a rolling upgrade. */
@@ -151,9 +148,9 @@ export class Writer {
   async #recover<Q, A>(write: Write<Q, A>, id: keyspb.WriteId, error: unknown): Promise<A> {
     try {
       if (!(error instanceof ClientError)) throw error;
-      if (error.message.includes(MALFORMED_NUMBER) && write.options.pipeline?.id !== undefined)
+      if (isRefusal(error, 'malformed-number') && write.options.pipeline?.id !== undefined)
         this.#noPlacesUntilMs = this.#pool.clock.monotonicMs() + NO_PLACES_MS;
-      else if (error.message === SESSION_NOT_FOUND) this.#slots.forget(id);
+      else if (isRefusal(error, 'session-not-found')) this.#slots.forget(id);
       else if (error.maybeApplied && error.isResolvable && error.code !== 'cancelled') {
         const response = await this.#resolve(write, id, error);
         if (response !== undefined) return response;

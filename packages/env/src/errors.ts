@@ -68,9 +68,9 @@ export function diskFailureOf(error: unknown): FsError | undefined {
   return error instanceof Error ? diskFailureOf(error.cause) : undefined;
 }
 
-/** Appends the operator's next step to the `message` of an error that a disk failure has caused, unless it has one. */
+/** Appends the operator's next step to the `message` of an error that a disk failure has caused, unless an inner layer has. */
 export function withDiskRemedy(message: string, error: unknown): string {
   const failure = diskFailureOf(error);
   const remedy = failure && remedies[failure.code];
-  return remedy === undefined || message.includes('try again') || message.includes('run "') ? message : `${message}; ${remedy}`;
+  return remedy === undefined || message.includes(remedy) ? message : `${message}; ${remedy}`;
 }

@@ -33,7 +33,7 @@ export type StatusName = keyof typeof StatusCode;
  * - `handshake-timeout`: the server accepted the connection but did not complete the HTTP/2 handshake in time.
  * - `stopped`: a server in this process has failed, and will not run again.
  */
-export type ConnectionFailure = TlsFailure | 'tls' | 'handshake-timeout' | 'stopped';
+export type ConnectionFailure = TlsFailure | 'tls' | 'handshake-timeout' | 'no-dns-answer' | 'stopped';
 
 export interface GrpcErrorOptions extends CodedErrorOptions {
   readonly connectionFailure?: ConnectionFailure | undefined;

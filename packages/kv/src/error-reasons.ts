@@ -1,7 +1,8 @@
 // Classifies a server's error responses, which all have the code `refused` or `too-large`, and adds to their messages
 // what etcd's fixed texts leave out.
 import { quote } from '@distrokv/base';
-import type { ClientError } from '@distrokv/client';
+import { type ClientError, OVER_THE_BYTE_LIMIT, findRefusal, isRefusal } from '@distrokv/client';
+import { type RefusalCode } from '@distrokv/proto';
 
 /**
  * Why a call was rejected. It refines the codes `refused`, `too-large`, `unreachable` and `conflict`. Later versions may add reasons.
@@ -37,19 +38,18 @@ export type KvErrorReason =
   | 'contended'
   | 'stopped';
 
-/** The first match wins. A message can combine those of several endpoints, so the patterns are not anchored. */
-const BY_MESSAGE: readonly (readonly [RegExp, KvErrorReason])[] = [
-  // These come first, because the prefix in their messages may be any text.
-  [/etcdserver: write bypasses an index/, 'indexed'],
-  [/etcdserver: quota exceeded/, 'quota-exceeded'],
-  [/database space exceeded/, 'no-space'],
-  [/etcdserver: no leader/, 'no-leader'],
-  [/too many requests/, 'overloaded'],
-  [/authentication failed|user name is empty|invalid auth token|revision of auth store is old/, 'unauthenticated'],
-  [/etcdserver: permission denied/, 'permission-denied'],
-  [/corrupt cluster/, 'corrupt'],
-  [/too many operations/, 'operation-count'],
-  [/request is too large|larger than max/, 'request-size'],
+/** An error can combine the refusals of several endpoints. The first row that has one of them counts. */
+const BY_REFUSAL: readonly (readonly [KvErrorReason, readonly RefusalCode[]])[] = [
+  ['indexed', ['bypasses-index']],
+  ['quota-exceeded', ['quota-exceeded']],
+  ['no-space', ['no-space']],
+  ['no-leader', ['no-leader']],
+  ['overloaded', ['too-many-requests']],
+  ['unauthenticated', ['auth-failed', 'user-empty', 'invalid-auth-token', 'auth-old-revision']],
+  ['permission-denied', ['permission-denied']],
+  ['corrupt', ['corrupt']],
+  ['operation-count', ['too-many-operations']],
+  ['request-size', OVER_THE_BYTE_LIMIT],
 ];
 const BY_STATUS: Partial<Record<NonNullable<ClientError['status']>, KvErrorReason>> = {
   unavailable: 'unavailable',
@@ -61,10 +61,11 @@ const BY_STATUS: Partial<Record<NonNullable<ClientError['status']>, KvErrorReaso
 /** A message lists at most this many keys. */
 const MAX_NAMED_KEYS = 3;
 
-export function reasonOf({ code, message, status, reasons }: ClientError): KvErrorReason | undefined {
+export function reasonOf(error: ClientError): KvErrorReason | undefined {
+  const { code, status, reasons } = error;
   if (reasons.includes('stopped')) return 'stopped';
   if (code !== 'refused') return undefined;
-  return BY_MESSAGE.find(([pattern]) => pattern.test(message))?.[1] ?? (status && BY_STATUS[status]);
+  return BY_REFUSAL.find(([, codes]) => isRefusal(error, ...codes))?.[0] ?? (status && BY_STATUS[status]);
 }
 
 /** Whether the reason passes without an operator or a change to the call. */
@@ -72,18 +73,24 @@ export function isTemporary(reason: KvErrorReason | undefined): boolean {
   return reason === 'no-leader' || reason === 'unavailable' || reason === 'overloaded' || reason === 'contended';
 }
 
+/** Returns the advice on how to raise one of the server's limits. */
+export type LimitRemedies = (limit: 'maxRequestBytes' | 'maxTxnOps') => string;
+
+const raiseFlag: LimitRemedies = (limit) => `raise the server's ${limit === 'maxTxnOps' ? '--max-txn-ops' : '--max-request-bytes'}`;
+
 /** Returns the server's message, followed by the details of the request and the remedy where those are known. */
-export function explain({ message, request }: ClientError, reason: KvErrorReason | undefined): string {
+export function explain(error: ClientError, reason: KvErrorReason | undefined, raise: LimitRemedies = raiseFlag): string {
+  const { message, request } = error;
   switch (reason) {
     case 'request-size': {
       const size = request !== undefined && request.bytes > 0 ? `its keys and values have ${request.bytes} bytes, and ` : '';
-      return `${message} (${size}the default limit is 1.5 MiB): write less at once, or raise the server's --max-request-bytes`;
+      return `${message} (${size}the default limit is 1.5 MiB): write less at once, or ${raise('maxRequestBytes')}`;
     }
     case 'operation-count': {
       // The server names a limit that is not the usual one of --max-txn-ops.
-      if (/at most \d+/.test(message)) return `${message}: split it`;
+      if (findRefusal(error, 'too-many-operations')?.detail) return `${message}: split it`;
       const count = request !== undefined && request.operations > 0 ? `it has ${request.operations}, and ` : '';
-      return `${message} (${count}the default limit is 128): split it, or raise the server's --max-txn-ops`;
+      return `${message} (${count}the default limit is 128): split it, or ${raise('maxTxnOps')}`;
     }
     case 'permission-denied': {
       const keys = [...new Set(request?.keys.map((key) => quote(key)))];

@@ -1,9 +1,10 @@
 // The error type of the typed API, and the translation of client errors into it.
 import { CodedError, type CodedErrorOptions, equalBytes, shareAcrossBundles } from '@distrokv/base';
-import { ClientError, type ClientErrorCode } from '@distrokv/client';
-import { type KvErrorReason, explain, isTemporary, reasonOf } from './error-reasons.ts';
+import { ClientError, type ClientErrorCode, OVER_A_SIZE_LIMIT, isRefusal } from '@distrokv/client';
+import { type RefusalCode } from '@distrokv/proto';
+import { type KvErrorReason, type LimitRemedies, explain, isTemporary, reasonOf } from './error-reasons.ts';
 
-export type { KvErrorReason };
+export type { KvErrorReason, LimitRemedies };
 
 /**
  * Why a {@link Store} call failed. In addition to the codes of {@link ClientErrorCode}:
@@ -79,20 +80,15 @@ export class KvError extends CodedError<KvErrorCode> {
   }
 }
 
-/** Matches the server's errors for a request that exceeds one of its limits. */
-const TOO_LARGE = /too large|larger than max|too many operations/;
-const FUTURE_REVISION = /required revision is a future revision/;
-const COMPACTED = /revision has been compacted/;
-
-/** Converts a ClientError to a KvError with the same outcome, and returns any other error unchanged. See `StoreParts.reword`. */
-export function asKvError(error: unknown, reword: (message: string) => string = String): unknown {
+/** Converts a ClientError to a KvError with the same outcome, and returns any other error unchanged. */
+export function asKvError(error: unknown, limitRemedies?: LimitRemedies): unknown {
   if (!(error instanceof ClientError)) return error;
   const { code, maybeApplied, compactRevision: revision } = error;
   const reason = reasonOf(error);
-  const message = reword(explain(error, reason));
+  const message = explain(error, reason, limitRemedies);
   const options = { cause: error, reason, maybeApplied };
   if (isTooLarge(error)) return new KvError('too-large', `the request exceeds the server's limit: ${message}`, options);
-  if (code === 'refused' && reason === undefined && COMPACTED.test(message)) return new KvError('compacted', message, options);
+  if (code === 'refused' && reason === undefined && isRefusal(error, 'compacted')) return new KvError('compacted', message, options);
   return new KvError(code, message, { ...options, key: reason === 'permission-denied' ? soleKeyOf(error) : undefined, revision });
 }
 
@@ -114,7 +110,7 @@ export function throwAfterEffect(error: unknown): never {
  * restored, which has discarded the revision as a compaction would.
  */
 export function orRolledBack(error: unknown): unknown {
-  if (!(error instanceof KvError && error.code === 'refused' && FUTURE_REVISION.test(error.message))) return error;
+  if (!(error instanceof KvError && isRefusedWith(error, 'future-revision'))) return error;
   return new KvError('compacted', 'the store was rolled back during the read, for example by a restore; read again', {
     cause: error.cause,
   });
@@ -132,12 +128,15 @@ function soleKeyOf({ request }: ClientError): Uint8Array | undefined {
 }
 
 export function isTooLarge(error: ClientError): boolean {
-  if (error.code !== 'refused' || !TOO_LARGE.test(error.message)) return false;
-  const reason = reasonOf(error);
-  return reason !== 'quota-exceeded' && reason !== 'indexed';
+  return error.code === 'refused' && isRefusal(error, ...OVER_A_SIZE_LIMIT);
 }
 
 /** Whether the server rejected a write because the lease that it names has expired or was revoked. */
 export function isLeaseGone(error: unknown): boolean {
-  return error instanceof KvError && error.code === 'refused' && /requested lease not found/.test(error.message);
+  return error instanceof KvError && isRefusedWith(error, 'lease-not-found');
+}
+
+/** A KvError may wrap another before the client's error (see `throwAfterEffect`). */
+function isRefusedWith({ code, cause }: KvError, refusal: RefusalCode): boolean {
+  return code === 'refused' && (cause instanceof KvError ? isRefusedWith(cause, refusal) : isRefusal(cause, refusal));
 }

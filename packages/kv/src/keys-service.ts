@@ -1,7 +1,7 @@
 // Sends writes to DistroKV's Keys service, which has counters and per-key expiry, and detects servers that lack it: etcd,
 // and clusters with a member below feature level 4.
 import { quote } from '@distrokv/base';
-import { type Client, ClientError } from '@distrokv/client';
+import { type Client, ClientError, findRefusal, isRefusal } from '@distrokv/client';
 import type { Env } from '@distrokv/env';
 import { keyspb } from '@distrokv/proto';
 import type { Call } from './call.ts';
@@ -17,7 +17,7 @@ interface KeysSession {
 
 /** How long to use the fallback before trying the service again, because the cluster may have been upgraded. */
 const FALLBACK_MS = 60_000;
-const MEMBER_TOO_OLD = /runs? an older version/;
+const MEMBER_TOO_OLD = ['older-member', 'maybe-older-member', 'feature-level-held'] as const;
 
 export class KeysService {
   readonly #session: KeysSession;
@@ -36,17 +36,17 @@ export class KeysService {
     } catch (error) {
       const cause = error instanceof KvError ? error.cause : undefined;
       if (!(cause instanceof ClientError) || cause.code !== 'refused') throw error;
-      if (cause.status !== 'unimplemented' && !MEMBER_TOO_OLD.test(cause.message)) throw counterError(cause, request) ?? error;
+      if (cause.status !== 'unimplemented' && !isRefusal(cause, ...MEMBER_TOO_OLD)) throw counterError(cause, request) ?? error;
       this.#fallbackUntilMs = env.clock.monotonicMs() + FALLBACK_MS;
       return undefined;
     }
   }
 }
 
-/** Translates the rejection of an increment, whose message ends with the key. */
-function counterError({ message }: ClientError, { changes }: keyspb.WriteRequest): KvError | undefined {
-  const change = changes.find(({ kind, key }) => kind === keyspb.KeyChangeKind.INCREMENT && message.endsWith(quote(key)));
+/** Translates the refusal of an increment, whose detail is the key. */
+function counterError(error: ClientError, { changes }: keyspb.WriteRequest): KvError | undefined {
+  const refusal = findRefusal(error, 'not-an-integer', 'counter-overflow');
+  const change = changes.find(({ kind, key }) => kind === keyspb.KeyChangeKind.INCREMENT && refusal?.detail.endsWith(quote(key)));
   if (change === undefined) return undefined;
-  if (message.includes('etcdserver: value is not an integer')) return notACounter(change.key);
-  return message.includes('etcdserver: increment would overflow') ? counterOverflow(change.key) : undefined;
+  return refusal?.code === 'not-an-integer' ? notACounter(change.key) : counterOverflow(change.key);
 }

@@ -40,7 +40,7 @@ async function limitErrorOf({ store }: StoreFixture, command: Command): Promise<
 test('under a reduced limit, many small keys are charged for their heap overhead', async () => {
   const f = await filled();
   assert.equal(f.range(range('k/', { ...ALL, limit: 200 })).kvs.length, 200);
-  assert.throws(() => f.range(range('k/', ALL)), /this member's --memory-limit\): request less data/);
+  assert.throws(() => f.range(range('k/', ALL)), /the member's memory limit\): request less data/);
   assert.throws(() => runSteps(f.store.leases.keysOf(1n, false, f.store.reads.newSizeLimit())), /without its keys/);
   assert.match(await limitErrorOf(f, { kind: 'delete-range', request: del('k/', { ...ALL, prevKv: true }) }), /the keys were deleted/);
   assert.equal(f.range(range('k/', ALL)).count, 0);

@@ -4,7 +4,7 @@
 //
 // Members may have different limits, so the limit affects only the response that a client receives. It never changes
 // which writes are applied.
-import type { mvccpb } from '@distrokv/proto';
+import { type mvccpb, REFUSAL_MARKERS } from '@distrokv/proto';
 import { StoreLimitError } from './errors.ts';
 
 /** The default and maximum size of one response: its keys and values, plus a fixed overhead for each key-value pair. */
@@ -22,8 +22,8 @@ export function keyValueBytes({ key, value }: mvccpb.KeyValue): number {
 }
 
 export function responseTooLarge(maxBytes: number, remedy = 'request less data with limit, keys_only or count_only'): StoreLimitError {
-  const reason = maxBytes < MAX_RANGE_BYTES ? " (derived from this member's --memory-limit)" : '';
-  return new StoreLimitError(`response exceeds the size limit of ${maxBytes} bytes${reason}: ${remedy}`);
+  const reason = maxBytes < MAX_RANGE_BYTES ? " (derived from the member's memory limit)" : '';
+  return new StoreLimitError(`${REFUSAL_MARKERS['response-too-large']} the size limit of ${maxBytes} bytes${reason}: ${remedy}`);
 }
 
 /** Tracks the size of one response, as it is built, against the limit `mostBytes`. */

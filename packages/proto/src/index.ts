@@ -7,6 +7,7 @@ export { MessageParts } from './chunked-encoder.ts';
 export { Reader as WireReader } from './reader.ts';
 export { KEY_EXPIRY_LEASE } from './key-expiry-lease.ts';
 export * from './numbered-write.ts';
+export * from './refusals.ts';
 export * from './write-summary.ts';
 export * from './recipes/contenders.ts';
 export * from './recipes/index-guard.ts';

@@ -7,6 +7,7 @@ import { ProtoError } from './errors.ts';
 import type { WriteId } from './generated/keys.ts';
 import type { TxnRequest } from './generated/rpc.ts';
 import type { MessageType, Method } from './message.ts';
+import { REFUSAL_MARKERS } from './refusals.ts';
 
 /** The number of writes that a session can have in flight. */
 export const SESSION_SLOTS = 4096;
@@ -20,9 +21,6 @@ export interface PipelinePlace {
   /** It counts from 0. */
   readonly position: number;
 }
-
-/** The error for a field that a member cannot read. The write has had no effect. */
-export const MALFORMED_NUMBER = 'the number of the write is malformed';
 
 export class NumberedWrite<Request = unknown> {
   /** Its session is 0 if the write has only a place. */
@@ -68,7 +66,7 @@ export function acceptingNumbers<Q>(decode: MessageType<Q>['decode']): MessageTy
     const reader = new VarintReader(bytes, HEAD_BYTES);
     const id = decodeWriteId(reader);
     const place = reader.at - HEAD_BYTES === bytes[2] ? undefined : { pipeline: reader.varint(), position: reader.varint() };
-    if (!reader.ok || reader.at - HEAD_BYTES !== bytes[2]) throw new ProtoError('malformed', MALFORMED_NUMBER);
+    if (!reader.ok || reader.at - HEAD_BYTES !== bytes[2]) throw new ProtoError('malformed', REFUSAL_MARKERS['malformed-number']);
     return new NumberedWrite(id, decode(bytes.subarray(reader.at), ownsBytes), place);
   };
 }

@@ -3,12 +3,11 @@
 //
 // From before the restore's first write until after VERSION, the file RESTORING marks the directory. A start that finds it
 // without VERSION either restores again or is refused (`data-dir/storage/storage.ts`).
-import { messageOf } from '@distrokv/base';
 import { encodeRevisionTimes } from './api/tasks/revision-times.ts';
 import { StagedStore } from './auto-membership/staged-store.ts';
 import type { BackupSettings } from './common/backup-target.ts';
 import { OWN_RESTORE, hasMarker, writeMarker } from './common/data-files.ts';
-import { ServerError } from './common/errors.ts';
+import { ServerError, messageIn } from './common/errors.ts';
 import { asServerError, hasStartedBefore, openDataDirectory } from './data-dir/data-directory.ts';
 import { bootstrapOf } from './data-dir/identity.ts';
 import { install } from './data-dir/install.ts';
@@ -17,6 +16,7 @@ import { checkNoEarlierBackup, hasEarlierBackup } from './operations/backup/chec
 import { type RestorePlan, planRestore } from './operations/backup/restore-plan.ts';
 import { type Timeline, highestRevision, listTimelines } from './operations/backup/timelines.ts';
 import type { StartOptions } from './running-server.ts';
+import type { Wording } from './common/terms.ts';
 
 /** Resolves when the member may open its data directory. Throws `ServerError`. */
 export async function prepareFirstStart(options: StartOptions, backup: BackupSettings): Promise<void> {
@@ -26,7 +26,8 @@ export async function prepareFirstStart(options: StartOptions, backup: BackupSet
   if (await hasMarker(env.fs, dataDirectory, 'REBORN')) return;
   try {
     if (backup.restores !== true) {
-      const ways = `mount its volume, or restore it with --backup-restore or with "distrokv restore ${backup.place.title} --data-dir ${dataDirectory}"`;
+      const ways: Wording = (terms) =>
+        `mount its volume, or restore it with ${terms.backupRestore} or with "distrokv restore ${backup.place.title} --data-dir ${dataDirectory}"`;
       await checkNoEarlierBackup(env, backup, dataDirectory, ways);
     } else if (await hasEarlierBackup(env, backup, dataDirectory)) await restore(options, backup);
   } catch (error) {
@@ -40,7 +41,7 @@ async function restore(options: StartOptions, { place, keys }: BackupSettings): 
   const { dataDirectory, walDirectory, configuredPaths } = config;
   const failure = (cause: unknown): never => {
     const advice = `if starting again does not help, use "distrokv restore", which has flags for that`;
-    throw new ServerError('invalid-config', `cannot restore the backup: ${messageOf(cause)}; ${advice}`, { cause });
+    throw new ServerError('invalid-config', (terms) => `cannot restore the backup: ${messageIn(terms, cause)}; ${advice}`, { cause });
   };
   const archive = new Archive(place, { env, keys, timeoutMs: callTimeoutMs(place) });
   const { plan, timelines } = await planLatest(archive).catch(failure);

@@ -12,7 +12,8 @@ export type {
   ServerConfig,
   TracingConfig,
 } from './common/config.ts';
-export { DamageError, REJOIN_FLAGS, ServerError, removedText } from './common/errors.ts';
+export { DamageError, ServerError, messageIn } from './common/errors.ts';
+export type { Terms } from './common/terms.ts';
 export type { ServerErrorCode } from './common/errors.ts';
 export type { OwnServer, RunningServer, StartOptions } from './running-server.ts';
 export type { TlsConfig } from './common/tls-files.ts';

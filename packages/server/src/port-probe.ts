@@ -5,8 +5,9 @@ import type { EndpointUrl, ServerConfig } from './common/config.ts';
 import { listenAddressOf } from './common/listen-address.ts';
 import { listenError } from './common/listeners.ts';
 import { TlsFiles } from './common/tls-files.ts';
+import { type Wording, aboutSetting } from './common/terms.ts';
 
-const BOTH_PORTS = 'other ports with --listen-client-urls and --listen-peer-urls';
+const BOTH_PORTS: Wording = (terms) => `other ports with ${terms.listenSettings}`;
 
 /**
  * Binds the ports briefly and loads the TLS files, so that a port in use or an invalid certificate is reported before
@@ -25,7 +26,7 @@ export async function probePorts(env: Env, config: ServerConfig): Promise<void> 
       } catch (error) {
         // If another member has the client port, it probably has the peer port too.
         const needsBoth = urls === config.listenClientUrls && config.listenPeerUrls.length > 0;
-        throw listenError(error, `${setting}: ${url.text}`, needsBoth ? BOTH_PORTS : undefined);
+        throw listenError(error, aboutSetting(setting, url.text), needsBoth ? BOTH_PORTS : undefined);
       }
     }
   };

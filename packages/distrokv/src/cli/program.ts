@@ -1,14 +1,15 @@
 // The root of the CLI. It builds the command tree, parses the arguments, and turns every outcome into an exit code and
 // at most one line on standard error.
-import { CodedError } from '@distrokv/base';
+import { CodedError, withNestedErrors } from '@distrokv/base';
 import { withDiskRemedy } from '@distrokv/env';
+import type { RefusalCode } from '@distrokv/proto';
 import { Command, CommanderError, Help } from 'commander';
 import { normalizeArguments } from './arguments.ts';
 import { isWellFormed } from './byte-text.ts';
 import { addGlobalOptions } from './client/commands.ts';
 import { discoverEndpoints } from './client/discovery.ts';
 import { OTHER_HEADING, addCommands } from './command-table.ts';
-import { adviseForStore } from './data-dir/advice.ts';
+import { FEATURE_LEVEL_ADVICE } from './data-dir/advice.ts';
 import { namedStore } from './data-dir/flag.ts';
 import { CommandError, exitCodes, usage } from './errors.ts';
 import type { Host } from './host.ts';
@@ -145,13 +146,15 @@ function formatUsageError(text: string, command: string): string {
 
 /** `command` is the command that failed, if the error came after parsing. */
 async function describeError(error: CodedError<string>, command: Command | undefined, host: Host): Promise<string> {
-  const { ClientError } = await import('@distrokv/client');
+  const { ClientError, isRefusal } = await import('@distrokv/client');
+  const isCausedBy = (code: RefusalCode): boolean => withNestedErrors(error).some((each) => isRefusal(each, code));
+  const hasDataDir = command !== undefined && namedStore(command, host) !== undefined;
+  if (hasDataDir && isCausedBy('feature-level-held')) return FEATURE_LEVEL_ADVICE;
   const message =
     error instanceof ClientError
-      ? (await import('./client/error-advice.ts')).formatErrorWithRemedy(error, command?.name())
+      ? (await import('./client/error-advice.ts')).formatErrorWithRemedy(error, command?.name(), hasDataDir)
       : withDiskRemedy(error.message, error);
-  if (command !== undefined && namedStore(command, host) !== undefined) return messageLine(adviseForStore(message));
-  if (command === undefined || !message.includes('permission denied')) return messageLine(message);
+  if (command === undefined || hasDataDir || !isCausedBy('permission-denied')) return messageLine(message);
   const { explainDenial } = await import('./client/denial.ts');
   return messageLine(message + explainDenial(error, command, host));
 }

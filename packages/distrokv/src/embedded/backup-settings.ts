@@ -5,7 +5,6 @@ import type { Env } from '@distrokv/env';
 import { KvError, checkOptions, toPositiveMs, warn } from '@distrokv/kv';
 import { type BackupPlace, type BackupSettings, DirectoryBackupTarget, parseBackupKeys, serverDefaults } from '@distrokv/server';
 import { shellSyntaxIn } from '../shell-syntax.ts';
-import { inTermsOfOpen } from './option-names.ts';
 import type { BackupOptions } from './options.ts';
 
 const MAX_KEY_FILE_BYTES = 1 << 20;
@@ -26,8 +25,8 @@ export async function backupSettings(env: Env, dataDirectory: string, options: B
       warn(env, {
         code: isAtStop ? 'backup-incomplete' : 'backup-failed',
         message: isAtStop
-          ? `the backup to ${place.title} may lack the last writes, which are copied when the store runs again: ${inTermsOfOpen(message)}`
-          : `the backup to ${place.title} is failing, and will be retried: ${inTermsOfOpen(message)}`,
+          ? `the backup to ${place.title} may lack the last writes, which are copied when the store runs again: ${message}`
+          : `the backup to ${place.title} is failing, and will be retried: ${message}`,
         fields: { to: place.title },
         error,
       }),

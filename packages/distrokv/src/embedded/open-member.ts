@@ -5,7 +5,7 @@ import type { OpenOptions } from './options.ts';
 import { backupFinisher } from './finish-backup.ts';
 import { reportHangs } from './hung-files.ts';
 import { memberConfig } from './member-config.ts';
-import { inTermsOfOpen } from './option-names.ts';
+import { limitRemediesOf } from './option-names.ts';
 import { periodicSync } from './periodic-sync.ts';
 import { revokeOrphanedLeases, createInProcessClient } from './in-process-client.ts';
 import { GRACE_MS, startMember } from './start-member.ts';
@@ -21,7 +21,7 @@ export async function openMember(directory: string, options: OpenOptions): Promi
       ? undefined
       : await (await import('./backup-settings.ts')).backupSettings(env, plain.dataDirectory, options.backup);
   const config = { ...plain, backup };
-  const common = { env, ttlClock: options.ttlClock, reword: inTermsOfOpen };
+  const common = { env, ttlClock: options.ttlClock, limitRemedies: limitRemediesOf('open') };
   const hangs = reportHangs(watch);
   env.stay?.begin();
   try {

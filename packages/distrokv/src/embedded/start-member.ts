@@ -2,8 +2,8 @@
 import { messageOf } from '@distrokv/base';
 import { FsError, NetError, silentLogger } from '@distrokv/env';
 import { KvError } from '@distrokv/kv';
-import { type OwnServer, ServerError, type StartOptions, startServer } from '@distrokv/server';
-import { inTermsOfOpen } from './option-names.ts';
+import { type OwnServer, ServerError, type StartOptions, startServer, type Terms, messageIn } from '@distrokv/server';
+import { OPEN_TERMS } from './option-names.ts';
 
 /** How long a member that has other clients or peers waits at shutdown for their calls and for a leadership transfer. */
 export const GRACE_MS = 2000;
@@ -38,9 +38,9 @@ export async function startMember(options: Omit<StartOptions, 'logger'>, signal?
 }
 
 /** Converts an error of the server, the disk or the network to a KvError, and returns any other error unchanged. */
-export function toOpenError(error: unknown): unknown {
+export function toOpenError(error: unknown, terms: Terms = OPEN_TERMS): unknown {
   if (!(error instanceof ServerError || error instanceof FsError || error instanceof NetError)) return error;
   if (error.code === 'data-locked')
     return new KvError('locked', `${messageOf(error.cause)}, or pass { shared: true } to every open of this directory`, { cause: error });
-  return new KvError('refused', `cannot open the store: ${inTermsOfOpen(error.message)}`, { cause: error });
+  return new KvError('refused', `cannot open the store: ${messageIn(terms, error)}`, { cause: error });
 }

@@ -1,12 +1,10 @@
 // An in-memory store for applications' tests.
 import { type KvWarning, type Store, storeOn, withOnWarning } from '@distrokv/kv';
 import { createInProcessClient } from '../embedded/in-process-client.ts';
-import { inTermsOfOpen } from '../embedded/option-names.ts';
+import { limitRemediesOf } from '../embedded/option-names.ts';
 import { clientEnv, createTestEnvironment, startMember, storeEnv } from './memory-member.ts';
 import { ageHistoryBySkips } from './skipped-history.ts';
 import type { TestClock } from './test-clock.ts';
-
-const reword = (message: string): string => inTermsOfOpen(message).replace(/(the option \w+ of) open/, '$1 memoryStore');
 
 /** A {@link Store} that lives in memory and has a controllable clock. Create one with {@link memoryStore}. */
 export interface MemoryStore extends Store {
@@ -77,7 +75,7 @@ export async function memoryStore(options: MemoryStoreOptions = {}): Promise<Mem
     peek: (key, end) => server.peek(key, end),
     peekRange: server.peekRange,
     rehearses: runsTwice,
-    reword,
+    limitRemedies: limitRemediesOf('memoryStore'),
   });
   return Object.assign(store, { clock: testEnv.time });
 }

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { deferred, forceYields, utf8 } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { type KvError, PermanentError, type Store, bytes, connect, text } from '@distrokv/kv';
-import { MALFORMED_NUMBER, NumberedWrite, etcdserverpb as pb } from '@distrokv/proto';
+import { NumberedWrite, REFUSAL_MARKERS, etcdserverpb as pb } from '@distrokv/proto';
 import { startRealServer } from '../test-support/real-server.ts';
 import { setUp, track } from '../test-support/store-fixture.ts';
 import { slowTest } from '../test-support/tier.ts';
@@ -127,7 +127,7 @@ test('on a member that rejects the place of a write, each write waits for its pr
   const { kv } = await setUp(t, (_path, send, request) => {
     if (request instanceof NumberedWrite && request.place !== undefined) {
       rejected++;
-      return send('request').then(() => Promise.reject(new GrpcError('internal', MALFORMED_NUMBER)));
+      return send('request').then(() => Promise.reject(new GrpcError('internal', REFUSAL_MARKERS['malformed-number'])));
     }
     most = Math.max(most, ++inFlight);
     return send().finally(() => inFlight--);

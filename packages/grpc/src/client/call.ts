@@ -146,8 +146,11 @@ export abstract class Call implements CallInFlight, Expirable {
 
   onDeadline(): void {
     const neverSent = this.stream === undefined;
-    const cause = neverSent && this.owner.isLookingUp === true ? `: ${NO_DNS_ANSWER}` : '';
-    this.abort(new GrpcError('deadline-exceeded', `deadline exceeded after ${this.timeoutMs} ms${cause}`, { neverSent }));
+    const connectionFailure = neverSent && this.owner.isLookingUp === true ? 'no-dns-answer' : undefined;
+    const cause = connectionFailure === undefined ? '' : `: ${NO_DNS_ANSWER}`;
+    this.abort(
+      new GrpcError('deadline-exceeded', `deadline exceeded after ${this.timeoutMs} ms${cause}`, { neverSent, connectionFailure }),
+    );
   }
 
   cancel(): void {

@@ -1,5 +1,6 @@
 // A server-wide memory budget for partially received unary requests. Each request is buffered until its last byte
 // arrives, and a single connection can interleave a thousand of them.
+import { REFUSAL_MARKERS } from '@distrokv/proto';
 import { GrpcError } from '../status.ts';
 
 /** Requests smaller than this are never rejected, even when the budget is exhausted. */
@@ -25,7 +26,10 @@ export class PartialRequestBudget {
     this.#bytes += bytes - previousBytes;
     // A request is always admitted if it is the only one.
     if (this.#bytes > this.#maxBytes && bytes >= LARGE_BYTES && bytes < this.#bytes)
-      throw new GrpcError('resource-exhausted', 'too many concurrent large requests: the request was not executed and can be retried');
+      throw new GrpcError(
+        'resource-exhausted',
+        `too many concurrent large requests: ${REFUSAL_MARKERS['not-executed']} and can be retried`,
+      );
   }
 
   release(bytes: number): void {

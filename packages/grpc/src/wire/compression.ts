@@ -2,6 +2,7 @@
 // so a decompression bomb costs no more than a legitimate message.
 import { codeOf, messageOf } from '@distrokv/base';
 import { nodeZlib } from '@distrokv/env';
+import { REFUSAL_MARKERS } from '@distrokv/proto';
 import { GrpcError } from '../status.ts';
 
 export type Compression = 'identity' | 'gzip';
@@ -25,7 +26,7 @@ export function decompress(bytes: Uint8Array, compression: Compression, maxBytes
     return new Uint8Array(buffer, byteOffset, length);
   } catch (cause) {
     if (cause instanceof RangeError || codeOf(cause) === 'ERR_BUFFER_TOO_LARGE')
-      throw new GrpcError('resource-exhausted', `grpc: received message after decompression larger than max ${maxBytes}`, { cause });
+      throw new GrpcError('resource-exhausted', `${REFUSAL_MARKERS['decompressed-too-large']} ${maxBytes}`, { cause });
     throw new GrpcError('internal', `grpc: failed to decompress the received message: ${messageOf(cause)}`, { cause });
   }
 }

@@ -2,7 +2,7 @@
 // compressed flag and a four-byte big-endian length. DATA frames can split a message at any byte, or carry several
 // messages.
 import { messageOf } from '@distrokv/base';
-import type { Allocate, MessageType } from '@distrokv/proto';
+import { type Allocate, type MessageType, REFUSAL_MARKERS } from '@distrokv/proto';
 import { GrpcError } from '../status.ts';
 import { type Compression, decompress } from './compression.ts';
 
@@ -249,7 +249,7 @@ const EMPTY = new Uint8Array(0);
 
 /** Returns the error for an oversized message, with the same text as grpc-go. */
 export function tooLarge(length: number, max: number): GrpcError {
-  return new GrpcError('resource-exhausted', `grpc: received message larger than max (${length} vs. ${max})`);
+  return new GrpcError('resource-exhausted', `${REFUSAL_MARKERS['received-too-large']} (${length} vs. ${max})`);
 }
 
 /**

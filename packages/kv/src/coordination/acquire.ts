@@ -66,7 +66,7 @@ export async function acquireWithTimeout<T extends Ownership, H>(
   } catch (error) {
     if (scope.signal.reason instanceof KvError) throw scope.signal.reason;
     session.throwIfCancelled(options.signal);
-    throw asKvError(error, session.reword);
+    throw asKvError(error, session.limitRemedies);
   } finally {
     grace.cancel();
   }

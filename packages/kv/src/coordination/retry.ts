@@ -40,7 +40,7 @@ async function retryWhile<A>(
     return await session.keepProcessAlive(() => retry(session.env, attempt, { signal, shouldRetry, onRetry }));
   } catch (error) {
     const isAborted = signal.aborted && error instanceof Error && error.cause === signal.reason;
-    throw isAborted ? asKvError(signal.reason) : asKvError(error, session.reword);
+    throw isAborted ? asKvError(signal.reason) : asKvError(error, session.limitRemedies);
   }
 }
 

@@ -1,7 +1,7 @@
 // Sends the transactions that are submitted in one event-loop iteration as nested transactions of a single request.
 // Each keeps its own comparisons, so they succeed or fail independently, but they share a round trip and a log entry.
 import { type Deferred, deferred } from '@distrokv/base';
-import { ClientError, type etcdserverpb } from '@distrokv/client';
+import { ClientError, type etcdserverpb, isRefusal } from '@distrokv/client';
 import { isTransient } from '../coordination/retry.ts';
 import { nestedTxn } from '../coordination/txn-builders.ts';
 import type { Session } from '../session.ts';
@@ -60,7 +60,7 @@ export class TxnBatcher {
       if (batch.length === 1 || !dependsOnContents(error)) return this.#reject(batch, error);
       // Halving isolates the transaction that the server rejects, or reaches a size that it accepts.
       const half = Math.ceil(batch.length / 2);
-      if (/too many operations/.test(error.message)) this.#maxBatch = Math.min(this.#maxBatch, half);
+      if (isRefusal(error, 'too-many-operations')) this.#maxBatch = Math.min(this.#maxBatch, half);
       await Promise.all([this.#send(batch.slice(0, half)), this.#send(batch.slice(half))]);
     }
   }

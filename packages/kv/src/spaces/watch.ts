@@ -37,7 +37,7 @@ export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watc
   const first = source.next();
   first.then(
     ({ done }) => done === true && ready.reject(new KvError('cancelled', 'the watch was cancelled before it was established')),
-    (error: unknown) => ready.reject(asKvError(error, session.reword)),
+    (error: unknown) => ready.reject(asKvError(error, session.limitRemedies)),
   );
   // The caller need not await `ready`. The process stays alive until it settles.
   session.keepProcessAlive(() => ready.promise).catch(() => undefined);
@@ -101,7 +101,7 @@ async function* read<V, K>(
       }
     }
   } catch (error) {
-    throw asKvError(error, session.reword);
+    throw asKvError(error, session.limitRemedies);
   } finally {
     end();
   }

@@ -8,7 +8,7 @@
 import { messageOf, textFileLines } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
 import { TIMELINE_ID } from '../data-dir/timeline-record.ts';
-import { parseInitialCluster } from '../common/config.ts';
+import { parseMemberList } from '../common/endpoint-urls.ts';
 import { ServerError } from '../common/errors.ts';
 import type { ListedMember } from '../consensus/membership/manager.ts';
 
@@ -58,7 +58,7 @@ export function parseMembersFile(text: string): DesiredMembership {
   const settings: { bootstrap: boolean; restore: boolean; timeline?: string } = { bootstrap: true, restore: false };
   const members = new Map<string, string[]>();
   const urls = new Set<string>();
-  const parseLine = (line: string): void => {
+  const parseLine = (line: string, place: string): void => {
     const [, key, value] = /^([\w-]+):\s*([^=]*)$/.exec(line) ?? [];
     if (key === 'bootstrap' || key === 'restore') {
       if (value !== 'true' && value !== 'false') throw new Error(`${key} must be true or false`);
@@ -71,7 +71,7 @@ export function parseMembersFile(text: string): DesiredMembership {
       return;
     }
     if (!line.includes('=')) throw new Error('expected NAME=http://HOST:PORT, "bootstrap: BOOL", "restore: BOOL" or "timeline: ID"');
-    for (const { name, peerUrls } of parseInitialCluster(line)) {
+    for (const { name, peerUrls } of parseMemberList(line, place)) {
       if (name === '') throw new Error('the member has no name');
       for (const { text: url } of peerUrls) {
         if (urls.has(url)) throw new Error(`duplicate peer URL ${url}`);
@@ -82,10 +82,11 @@ export function parseMembersFile(text: string): DesiredMembership {
   };
   for (const [index, raw] of text.split('\n').entries()) {
     const line = raw.replace(/(^|\s)#.*/s, '').trim();
+    const place = `line ${index + 1}`;
     try {
-      if (line !== '') parseLine(line);
+      if (line !== '') parseLine(line, place);
     } catch (cause) {
-      throw new Error(`line ${index + 1}: ${messageOf(cause).replace(/^initial-cluster: /, '')}`, { cause });
+      throw cause instanceof ServerError ? cause : new Error(`${place}: ${messageOf(cause)}`, { cause });
     }
   }
   if (members.size === 0) throw new Error('no member is listed: add a line NAME=http://HOST:PORT for each');

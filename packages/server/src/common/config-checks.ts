@@ -5,6 +5,7 @@ import { ServerError } from './errors.ts';
 import { isLoopback } from './endpoint-urls.ts';
 import { peerSecretFileOf } from './peer-secret.ts';
 import { type TlsConfig, requiresCertificates } from './tls-files.ts';
+import { type Wording, aboutSetting, word } from './terms.ts';
 
 /**
  * Validates the name, the timing settings and the constraints between settings. `startServer` calls this on every
@@ -17,11 +18,17 @@ export function checkConfig(config: ServerConfig): void {
   checkAutoMembership(config);
   checkAuditLog(config);
   if (config.name === '' || config.name.includes('\0')) invalid('name: must not be empty or contain a NUL character');
-  if (config.heartbeatMs < 1) invalid(`heartbeat-interval: ${config.heartbeatMs} ms is too short: it must be at least 1 ms`);
+  if (config.heartbeatMs < 1)
+    invalid(aboutSetting('heartbeat-interval', `${config.heartbeatMs} ms is too short: it must be at least 1 ms`));
   if (config.electionMs < 5 * config.heartbeatMs)
-    invalid(`election-timeout: ${config.electionMs} ms is too short: it must be at least five heartbeats (5 × ${config.heartbeatMs} ms)`);
+    invalid(
+      aboutSetting(
+        'election-timeout',
+        `${config.electionMs} ms is too short: it must be at least five heartbeats (5 × ${config.heartbeatMs} ms)`,
+      ),
+    );
   if (config.electionMs > serverDefaults.maxElectionMs)
-    invalid(`election-timeout: ${config.electionMs} ms is too long: it must be at most ${serverDefaults.maxElectionMs} ms`);
+    invalid(aboutSetting('election-timeout', `${config.electionMs} ms is too long: it must be at most ${serverDefaults.maxElectionMs} ms`));
   const { leaderPriority: priority } = config;
   if (priority !== undefined && !(Number.isInteger(priority) && priority >= 0 && priority <= 100))
     invalid(`leader-priority: ${priority} is out of range: it must be an integer from 0 to 100`);
@@ -49,30 +56,39 @@ export function checkFirstStart(
 ): void {
   // Only a shell expands "~" to the home directory, and only at the beginning of a word.
   if (config.dataDirectory?.split('/').includes('~') === true)
-    invalid(`data-dir: ${config.dataDirectory} contains an unexpanded "~": use the full path of your home directory`);
+    invalid(aboutSetting('data-dir', `${config.dataDirectory} contains an unexpanded "~": use the full path of your home directory`));
   const advertised = config.initialAdvertisePeerUrls.map((u) => u.text).sort();
   const self = config.initialCluster.find((m) => m.name === config.name);
   const other = config.initialCluster.find((m) => m !== self && m.peerUrls.some((u) => advertised.includes(u.text)));
   const isListedAtAdvertisedUrl = self?.peerUrls.some((u) => advertised.includes(u.text)) === true;
   if (other && !isListedAtAdvertisedUrl)
     return invalid(
-      `initial-cluster: ${advertised.join(',')} belongs to ${other.name}, but this member is named ${JSON.stringify(config.name)}: start it with --name=${other.name}, or correct its peer URLs`,
+      aboutSetting(
+        'initial-cluster',
+        `${advertised.join(',')} belongs to ${other.name}, but this member is named ${JSON.stringify(config.name)}: start it with --name=${other.name}, or correct its peer URLs`,
+      ),
     );
   if (!self) {
     const names = config.initialCluster.map((m) => m.name).join(', ');
     return invalid(
-      `initial-cluster: does not contain this member ${JSON.stringify(config.name)} (it contains ${names}): add it, or set --name`,
+      aboutSetting(
+        'initial-cluster',
+        `does not contain this member ${JSON.stringify(config.name)} (it contains ${names}): add it, or set --name`,
+      ),
     );
   }
   const listed = self.peerUrls.map((u) => u.text).sort();
   if (listed.join() !== advertised.join())
     invalid(
-      `initial-cluster: has ${listed.join(',')} for ${config.name}, but initial-advertise-peer-urls is ${advertised.join(',')}: they must match, or resolve to the same address` +
-        (isListedAtAdvertisedUrl ? '; if these are different members, give each a unique name' : '; check the URLs and the name servers'),
+      aboutSetting(
+        'initial-cluster',
+        `has ${listed.join(',')} for ${config.name}, but initial-advertise-peer-urls is ${advertised.join(',')}: they must match, or resolve to the same address` +
+          (isListedAtAdvertisedUrl ? '; if these are different members, give each a unique name' : '; check the URLs and the name servers'),
+      ),
     );
   const seen = new Set<string>();
   for (const url of config.initialCluster.flatMap((m) => m.peerUrls.map((u) => u.text))) {
-    if (seen.has(url)) invalid(`initial-cluster: duplicate peer URL ${url}`);
+    if (seen.has(url)) invalid(aboutSetting('initial-cluster', `duplicate peer URL ${url}`));
     seen.add(url);
   }
 }
@@ -118,21 +134,29 @@ function checkTls({ clientTls, peerTls, ...config }: ServerConfig): void {
   check(config.listenMetricsUrls ?? [], clientTls, 'listen-metrics-urls', '');
   check(config.listenPeerUrls, peerTls, 'listen-peer-urls', 'peer-');
 
-  const checkIsEnforced = (urls: readonly EndpointUrl[], tls: TlsConfig | undefined, flag: string, prefix: string): void => {
+  const checkIsEnforced = (urls: readonly EndpointUrl[], tls: TlsConfig | undefined, flag: string, ways: Wording): void => {
     // File permissions protect a Unix socket.
     const open = urls.find(({ host }) => socketPathOf(host) === undefined);
     if (requiresCertificates(tls) && open !== undefined && !urls.some((url) => url.isSecure))
       invalid(
-        `${flag}: no URL uses https, so ${open.text} would serve everybody without a certificate: write https, add an https URL while you move to TLS, or remove --${prefix}client-cert-auth and --${prefix}trusted-ca-file`,
+        aboutSetting(
+          flag,
+          (terms) => `no URL uses https, so ${open.text} would serve everybody without a certificate: ${word(ways, terms)}`,
+        ),
       );
   };
   const clientUrls = [...config.listenClientUrls, ...(config.listenClientHttpUrls ?? []), ...(config.listenMetricsUrls ?? [])];
-  checkIsEnforced(clientUrls, clientTls, 'listen-client-urls', '');
+  checkIsEnforced(
+    clientUrls,
+    clientTls,
+    'listen-client-urls',
+    'write https, add an https URL while you move to TLS, or remove --client-cert-auth and --trusted-ca-file',
+  );
   // Templates for a single member often set the peer certificates, and leave the unused peer URL at its default.
   const isAlone = config.initialCluster.length === 1 && config.listenPeerUrls.every(({ host }) => isLoopback(host));
-  if (!isAlone) checkIsEnforced(config.listenPeerUrls, peerTls, 'listen-peer-urls', 'peer-');
+  if (!isAlone) checkIsEnforced(config.listenPeerUrls, peerTls, 'listen-peer-urls', (terms) => terms.unenforcedPeerTls);
 }
 
-function invalid(message: string): never {
+function invalid(message: Wording): never {
   throw new ServerError('invalid-config', message);
 }

@@ -120,21 +120,23 @@ function splitList(text: string): string[] {
  * ```
  */
 export function parseInitialCluster(text: string): InitialMember[] {
-  return parseList(text, 'initial-cluster', parseMembers);
+  return parseMemberList(text, 'initial-cluster');
 }
 
-function parseMembers(parts: readonly string[]): InitialMember[] {
+/** `setting` precedes the message of an error. */
+export function parseMemberList(text: string, setting: string): InitialMember[] {
+  return parseList(text, setting, (parts) => parseMembers(parts, setting));
+}
+
+function parseMembers(parts: readonly string[], setting: string): InitialMember[] {
   const members: { readonly name: string; readonly peerUrls: EndpointUrl[] }[] = [];
   for (const part of parts) {
     const separator = part.indexOf('=');
     // An `=` in the query of a URL does not end a name.
     if (separator < 0 || /^[a-z]+:\/\/[^=]*[?#]/i.test(part))
-      throw new ServerError(
-        'invalid-config',
-        `initial-cluster: ${JSON.stringify(redactUrl(part))} is not of the form NAME=http://HOST:PORT`,
-      );
+      throw new ServerError('invalid-config', `${setting}: ${JSON.stringify(redactUrl(part))} is not of the form NAME=http://HOST:PORT`);
     const name = part.slice(0, separator).trim();
-    const url = parseEndpointUrl(normalizeUrl(part.slice(separator + 1).trim()), 'initial-cluster');
+    const url = parseEndpointUrl(normalizeUrl(part.slice(separator + 1).trim()), setting);
     const existing = name === '' ? undefined : members.find((member) => member.name === name);
     if (existing) existing.peerUrls.push(url);
     else members.push({ name, peerUrls: [url] });

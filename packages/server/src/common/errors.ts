@@ -1,4 +1,5 @@
-import { CodedError, type CodedErrorOptions, shareAcrossBundles } from '@distrokv/base';
+import { CodedError, type CodedErrorOptions, messageOf, shareAcrossBundles } from '@distrokv/base';
+import { type Terms, type Wording, word } from './terms.ts';
 
 /**
  * The reason why a server failed to start, or stopped.
@@ -34,12 +35,19 @@ export type ServerErrorCode =
 
 /** The error with which a server fails to start, or stops. Branch on `code`, which is a {@link ServerErrorCode}. */
 export class ServerError extends CodedError<ServerErrorCode> {
+  /** @internal */
+  declare readonly wording: Wording;
+
   static {
     shareAcrossBundles(this, 'ServerError');
   }
 
-  constructor(code: ServerErrorCode, message: string, options: CodedErrorOptions = {}) {
-    super(code, message, options);
+  constructor(code: ServerErrorCode, message: string, options?: CodedErrorOptions);
+  /** @internal */
+  constructor(code: ServerErrorCode, message: Wording, options?: CodedErrorOptions);
+  constructor(code: ServerErrorCode, message: Wording, options: CodedErrorOptions = {}) {
+    super(code, word(message), options);
+    Object.defineProperty(this, 'wording', { value: message });
   }
 }
 
@@ -51,25 +59,24 @@ export class DamageError extends ServerError {
    */
   readonly part: 'db' | 'raft';
 
-  constructor(part: DamageError['part'], message: string, options: CodedErrorOptions = {}) {
+  constructor(part: DamageError['part'], message: Wording, options: CodedErrorOptions = {}) {
     super('corrupt', message, options);
     this.part = part;
   }
 }
 
-/**
- * The flags with which a member that has lost its data rejoins the cluster, as a new member that replaces the old one.
- */
-export const REJOIN_FLAGS = '--initial-cluster-state existing --rejoin';
+/** Returns the message of any thrown value, with the settings that it names in these terms, or else as flags. */
+export function messageIn(terms: Terms | undefined, thrown: unknown): string {
+  return thrown instanceof ServerError ? word(thrown.wording, terms) : messageOf(thrown);
+}
 
 /**
  * Returns the error message for a member that was removed from the cluster, by `member remove` or by being replaced.
  * It begins with etcd's message, which the entry point of Bitnami's image looks for.
  */
-export function removedText(dataDirectory: string): string {
-  return (
+export function removedText(dataDirectory: string): Wording {
+  return (terms) =>
     'the member has been permanently removed from the cluster or replaced, so its data directory cannot be used; ' +
     'to add this machine again, ' +
-    `move ${dataDirectory} aside, run "distrokv member add" unless "distrokv member list" shows it, and start with ${REJOIN_FLAGS}`
-  );
+    `move ${dataDirectory} aside, run "distrokv member add" unless "distrokv member list" shows it, and start with ${terms.rejoin}`;
 }

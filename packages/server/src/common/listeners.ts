@@ -6,6 +6,7 @@ import { ServerError } from './errors.ts';
 import { listenAddressOf } from './listen-address.ts';
 import { RejectedConnectionLog } from './rejected-connections.ts';
 import type { TlsFiles } from './tls-files.ts';
+import { type Terms, type Wording, word } from './terms.ts';
 
 /** The allowance for gRPC framing and the proposal header on top of the maximum request size. etcd allows the same. */
 export const OVERHEAD_BYTES: number = 512 << 10;
@@ -77,11 +78,16 @@ export function createGrpcServer(
 }
 
 /** Converts a failure to listen into a ServerError. Returns other errors unchanged. */
-export function listenError(error: unknown, context = 'listen', otherPort = 'another port'): unknown {
+export function listenError(error: unknown, context: Wording = 'listen', otherPort: Wording = 'another port'): unknown {
   if (!(error instanceof GrpcError)) return error;
   const isInUse = error.cause instanceof NetError && error.cause.code === 'address-in-use';
-  const remedy = isInUse
-    ? `stop the process that listens there, or choose ${otherPort}`
-    : 'check the URL and its settings, and start again';
-  return new ServerError(isInUse ? 'address-in-use' : 'cannot-listen', `${context}: ${error.message}; ${remedy}`, { cause: error });
+  const remedy = (terms: Terms): string =>
+    isInUse
+      ? `stop the process that listens there, or choose ${word(otherPort, terms)}`
+      : 'check the URL and its settings, and start again';
+  return new ServerError(
+    isInUse ? 'address-in-use' : 'cannot-listen',
+    (terms) => `${word(context, terms)}: ${error.message}; ${remedy(terms)}`,
+    { cause: error },
+  );
 }

@@ -3,9 +3,10 @@
 // A gRPC status carries only a general code and a message, so released members recognize these rejections by a marker
 // in the message. The markers are therefore part of the peer protocol and must never be reworded. All other code
 // branches on the code, through `hasPeerError`.
+import { etcdMessage } from '@distrokv/proto';
 
 export const peerErrorMarkers: Readonly<Record<PeerErrorCode, string>> = {
-  'cluster-id-mismatch': 'etcdserver: cluster ID mismatch',
+  'cluster-id-mismatch': etcdMessage('cluster-id-mismatch'),
   'cluster-has-data': ', and has data',
   'cluster-uuid-mismatch': 'the data of this member is of another cluster',
   'state-lost': 'this member has lost its memory',

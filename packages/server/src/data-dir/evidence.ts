@@ -18,7 +18,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { type Entry, decodeConfiguration } from '@distrokv/raft';
 import { serverDefaults } from '../common/config.ts';
 import { REPAIRED_PREFIX, dataPath, readMarker } from '../common/data-files.ts';
-import { REJOIN_FLAGS, ServerError } from '../common/errors.ts';
+import { ServerError } from '../common/errors.ts';
 import type { LogIdentity } from '../consensus/raft-log/codec.ts';
 import { type LogSalvage, salvageRaftLog } from '../consensus/raft-log/salvage.ts';
 import { ProposalReader } from '../consensus/replica/proposal-codec.ts';
@@ -100,7 +100,8 @@ export function identify(dataDirectory: string, { members }: Store, evidence: Ev
   if (id === undefined || (members.length === 0 && evidence.lastEntry === 0))
     throw new ServerError(
       'corrupt',
-      `${dataDirectory} contains no membership: nothing was changed; restore it from a backup, or move it aside and start with ${REJOIN_FLAGS}`,
+      (terms) =>
+        `${dataDirectory} contains no membership: nothing was changed; restore it from a backup, or move it aside and start with ${terms.rejoin}`,
     );
   const identity = log.identity ?? witness?.identity ?? { clusterId: clusterIdOf([memberId(id)]), memberId: memberId(id) };
   const listed = members.find((member) => member.id === id);

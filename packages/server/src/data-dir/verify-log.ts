@@ -3,9 +3,9 @@ import { logIndex } from '@distrokv/base';
 import { type FileSystem, FsError } from '@distrokv/env';
 import type { Fault } from '@distrokv/lsm';
 import { dataPath, hasMarker } from '../common/data-files.ts';
-import { REJOIN_FLAGS } from '../common/errors.ts';
 import { UNREADABLE_SECTOR, salvageRaftLog } from '../consensus/raft-log/salvage.ts';
 import { readWitness } from './witness.ts';
+import { FLAG_TERMS } from '../common/terms.ts';
 
 const ATTEMPTS = 3;
 
@@ -13,7 +13,7 @@ const ATTEMPTS = 3;
 export async function verifyRaftLog(fs: FileSystem, dataDirectory: string): Promise<Fault[]> {
   if (!(await hasMarker(fs, dataDirectory, 'VERSION'))) return [];
   const directory = dataPath(dataDirectory, 'raft');
-  const advice = `if this is the only member, run "distrokv repair ${dataDirectory}"; otherwise move ${dataDirectory} aside and start with ${REJOIN_FLAGS}`;
+  const advice = `if this is the only member, run "distrokv repair ${dataDirectory}"; otherwise move ${dataDirectory} aside and start with ${FLAG_TERMS.rejoin}`;
   for (let attempt = 1; ; attempt++)
     try {
       // The witness is read first, because a running member may advance both.

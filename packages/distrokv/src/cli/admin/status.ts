@@ -43,7 +43,7 @@ export async function runEndpointStatus(host: Host, globals: Globals): Promise<v
 /** If other members have responded, their warnings name a member that is catching up. */
 function describeFailure({ cause, message }: Error, haveOthersResponded: boolean): string {
   const hasNoHandshake = cause instanceof ClientError && cause.reasons.includes('handshake-timeout');
-  return hasNoHandshake && !haveOthersResponded ? `${message}: ${NO_HANDSHAKE_ADVICE}` : withRemedy(message);
+  return hasNoHandshake && !haveOthersResponded ? `${message}: ${NO_HANDSHAKE_ADVICE}` : withRemedy(message, cause);
 }
 
 async function statusOf(client: Client, endpoint: string): Promise<EndpointStatus> {

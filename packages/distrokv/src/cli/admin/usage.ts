@@ -27,5 +27,5 @@ export async function queryUsage<T extends object>(
 function describeFailure(error: unknown, endpoint: string): string {
   if (error instanceof ClientError && error.status === 'unimplemented')
     return 'not supported by etcd or by older versions of DistroKV: use its /metrics instead';
-  return withRemedy(endpointError(error, endpoint).message);
+  return withRemedy(endpointError(error, endpoint).message, error);
 }

@@ -1,14 +1,6 @@
 // Handlers of the `auth`, `user` and `role` commands. Their output matches etcdctl's.
 import { fromUtf8, prefixEnd } from '@distrokv/base';
-import {
-  type Access,
-  type AuthClient,
-  ClientError,
-  type KeySelection,
-  authpb,
-  createAuthClient,
-  etcdserverpb as pb,
-} from '@distrokv/client';
+import { type Access, type AuthClient, type KeySelection, authpb, createAuthClient, etcdserverpb as pb, isRefusal } from '@distrokv/client';
 import { textToBytes } from '../byte-text.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
@@ -39,8 +31,6 @@ async function run(host: Host, globals: Globals, request: (client: AuthClient) =
   host.stdout.write(format.record(await request(client)));
 }
 
-const isServerError = (error: unknown, message: string): boolean => error instanceof ClientError && error.message === message;
-
 /** Builds the output of an auth command. `encode` is needed only if the response has more than a header. */
 function authRecord({ header }: AuthResponse, text: string, fields: readonly RecordField[] = [], encode?: () => Uint8Array): OutputRecord {
   return { header, text: `${text}\n`, fields, encode: encode ?? (() => pb.AuthEnableResponse.encode({ header })) };
@@ -51,9 +41,9 @@ export const runAuthEnable = (host: Host, globals: Globals): Promise<void> =>
     try {
       return authRecord(await client.enable(), 'Authentication Enabled');
     } catch (error) {
-      if (!isServerError(error, 'etcdserver: root user does not have root role')) throw error;
+      if (!isRefusal(error, 'root-role-missing')) throw error;
       await client.addRole('root').catch((addError: unknown) => {
-        if (!isServerError(addError, 'etcdserver: role name already exists')) throw addError;
+        if (!isRefusal(addError, 'role-exists')) throw addError;
       });
       await client.grantRole('root', 'root');
       return authRecord(await client.enable(), 'Authentication Enabled');

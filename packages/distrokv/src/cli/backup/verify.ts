@@ -1,7 +1,7 @@
 // Implements `backup verify`, which restores a backup into a temporary directory and compares the hash of its keys and
 // the digest of its other state with those of the running cluster.
 import { messageOf } from '@distrokv/base';
-import { ClientError, digestAt } from '@distrokv/client';
+import { digestAt, isRefusal } from '@distrokv/client';
 import { digestStore, formatPosition, hashStoreKeys } from '@distrokv/server';
 import { type Globals, readConnection, withClient } from '../client/globals.ts';
 import { CommandError } from '../errors.ts';
@@ -15,7 +15,7 @@ export interface VerifyFlags extends PointFlags {
 /** The timeout is long because a member reads all of its keys to compute the hash. */
 const HASH_TIMEOUT_MS = 3_600_000;
 /** etcd gives some of these errors no status of their own. */
-const LOGIN_FAILURE = /user name is empty|authentication failed|invalid auth token|permission denied/;
+const LOGIN_FAILURES = ['user-empty', 'auth-failed', 'invalid-auth-token', 'permission-denied'] as const;
 const OTHER_STATE = 'leases, TTLs, users, limits, alarms and members';
 
 export async function runBackupVerify(host: Host, globals: Globals, url: string, flags: VerifyFlags): Promise<void> {
@@ -94,7 +94,7 @@ async function liveHash(globals: Globals, revision: number): Promise<{ readonly 
         return { endpoint, hash: (await client.hashKv(endpoint, { revision, timeoutMs: HASH_TIMEOUT_MS })).hash };
       } catch (error) {
         // Every member would refuse the login, and skipping the comparison is no remedy for that.
-        if (error instanceof ClientError && LOGIN_FAILURE.test(error.message)) throw error;
+        if (isRefusal(error, ...LOGIN_FAILURES)) throw error;
         failures.push(`${endpoint}: ${messageOf(error)}`);
       }
     }

@@ -1,7 +1,7 @@
 // Explains "etcdserver: permission denied". Programs match that string, so the server cannot add to it. The client
 // knows the user and the request, and supplies the rest.
 import { prefixEnd, quote } from '@distrokv/base';
-import { ClientError } from '@distrokv/client';
+import { ClientError, isRefusal } from '@distrokv/client';
 import type { Command } from 'commander';
 import type { Host } from '../host.ts';
 import { readGlobals } from './globals.ts';
@@ -18,7 +18,7 @@ const ADMIN_COMMANDS: ReadonlySet<string> = new Set(['role', 'quota', 'tenant'])
 export function explainDenial(error: unknown, command: Command, host: Host): string {
   if (!(error instanceof ClientError)) return error instanceof Error ? explainDenial(error.cause, command, host) : '';
   const name = (command.parent?.parent ? command.parent : command).name();
-  if (!error.message.endsWith('etcdserver: permission denied') || TWO_USER_COMMANDS.has(name)) return '';
+  if (!isRefusal(error, 'permission-denied') || TWO_USER_COMMANDS.has(name)) return '';
   // Without --user, a token or a certificate identifies the user.
   const user = readGlobals(command, host).login?.username;
   const who = user === undefined ? 'the user' : `user ${JSON.stringify(user)}`;

@@ -24,3 +24,13 @@ test('a TLS connection to a plaintext endpoint suggests the http:// scheme', () 
     /^cannot reach 127\.0\.0\.1:7000: TLS: wrong version number: the endpoint does not use TLS: specify it as http:\/\/HOST:PORT$/,
   );
 });
+
+test('with --data-dir, the remedy names no server', () => {
+  const advise = (error: ClientError): string => formatErrorWithRemedy(error, 'put', true);
+  const refused = (text: string): string => advise(new ClientError('refused', `etcdserver: ${text}`));
+  assert.match(refused('request is too large'), /write less at once, or run the command .* a higher maxRequestBytes$/);
+  assert.match(refused('too many operations in txn request'), /split it, or run the command .* a higher maxTxnOps$/);
+  assert.match(refused('too many operations in txn request: at most 9 keys'), /9 keys$/);
+  assert.match(refused('mvcc: database space exceeded'), /"distrokv alarm disarm", each with --data-dir$/);
+  assert.equal(advise(new ClientError('unreachable', 'store: closed')), 'cannot reach store: closed');
+});

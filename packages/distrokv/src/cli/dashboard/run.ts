@@ -7,9 +7,10 @@ import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { EMPTY, messageOf } from '@distrokv/base';
 import { createNodeEnv } from '@distrokv/env';
+import { isRefusalText } from '@distrokv/proto';
 import { READ_ONLY_HEADER, SocketStream, isDashboardWrite } from '@distrokv/server';
 import { aborted, stopSignal } from '../client/stop-signal.ts';
-import { adviseForStore } from '../data-dir/advice.ts';
+import { FEATURE_LEVEL_ADVICE } from '../data-dir/advice.ts';
 import type { NamedStore } from '../data-dir/flag.ts';
 import type { CommandVisit } from '../data-dir/command-visit.ts';
 import { CommandError } from '../errors.ts';
@@ -73,8 +74,9 @@ async function forward(visit: CommandVisit, path: string, request: IncomingMessa
   const { statusCode: status = 502 } = answer;
   const { connection: _, 'transfer-encoding': __, 'content-length': ___, ...headers } = answer.headers;
   response.writeHead(status, headers);
-  if (status >= 400) return void response.end(adviseForStore(await text(answer)));
-  await pipeline(answer, response);
+  if (status < 400) return pipeline(answer, response);
+  const body = await text(answer);
+  response.end(isRefusalText(body, 'feature-level-held') ? JSON.stringify({ message: FEATURE_LEVEL_ADVICE }) : body);
 }
 
 /** Sends a request on a new connection, so that it reaches the current owner. Without `original`, it is a plain GET. */

@@ -3,7 +3,7 @@
 // DistroKV refuses such a write by itself. On etcd, the gate reads the definitions first, and refuses in the server's place. With
 // `--invalidate-indexes`, it marks the indexes as invalid in the write's own transaction.
 import { equalBytes, hex, quote, utf8 } from '@distrokv/base';
-import { type Client, ClientError, etcdserverpb as pb, keyRange, type keyspb, type mvccpb } from '@distrokv/client';
+import { type Client, ClientError, etcdserverpb as pb, keyRange, type keyspb, type mvccpb, isRefusal } from '@distrokv/client';
 import { bypassAdvice, bypassedByWrite, definitionKeyOf, isGuarding, recordsPrefixOf } from '@distrokv/proto';
 import { type Globals, withClient } from '../client/globals.ts';
 import { CommandError } from '../errors.ts';
@@ -191,7 +191,7 @@ export class IndexGate {
       } catch (error) {
         const isDenied = error instanceof ClientError && error.status === 'permission-denied';
         if (isDenied && allowed.length === 1) this.#denied.add(hex(allowed[0] as Uint8Array));
-        else if (!isDenied && (allowed.length === 1 || !/too many operations/.test(String(error)))) throw error;
+        else if (!isDenied && (allowed.length === 1 || !isRefusal(error, 'too-many-operations'))) throw error;
       }
     }
     const half = allowed.length >> 1;
@@ -237,5 +237,5 @@ function mentioning(key: Uint8Array): pb.Compare {
 }
 
 function isRefusedByGuard(error: unknown): boolean {
-  return error instanceof ClientError && error.message.includes('etcdserver: write bypasses an index');
+  return isRefusal(error, 'bypasses-index');
 }

@@ -1,6 +1,7 @@
 // The `lease grant|revoke|timetolive|list|keep-alive` commands. Their output matches etcdctl's.
 import { fromUtf8 } from '@distrokv/base';
 import { ClientError } from '@distrokv/client';
+import { etcdMessage } from '@distrokv/proto';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { type Globals, withClient } from '../client/globals.ts';
@@ -67,7 +68,7 @@ export async function runLeaseKeepAlive(host: Host, globals: Globals, lease: str
   await withClient(globals, 'simple', async (client, format) => {
     while (!signal.aborted) {
       const ttl = await client.leaseRenew(id, { timeoutMs: globals.requestTimeoutMs });
-      if (ttl === 0 && flags.once) throw new ClientError('refused', 'etcdserver: requested lease not found');
+      if (ttl === 0 && flags.once) throw new ClientError('refused', etcdMessage('lease-not-found'));
       const text = `lease ${formatLeaseId(id)} ${ttl === 0 ? 'expired or revoked.' : `keepalived with TTL(${ttl})`}\n`;
       const fields = [
         { name: 'ID', json: 'ID', value: id },

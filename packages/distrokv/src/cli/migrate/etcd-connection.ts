@@ -12,6 +12,7 @@ import {
   type mvccpb,
   raiseAlarm,
   snapshot,
+  isRefusal,
 } from '@distrokv/client';
 import type { EtcdSource, EtcdStatus } from '@distrokv/server';
 import { CommandError } from '../errors.ts';
@@ -157,5 +158,5 @@ export class EtcdConnection implements EtcdSource, AsyncDisposable {
 
 /** etcd has one status for compacted and future revisions, so only its text tells them apart. */
 function isCompaction(error: unknown): boolean {
-  return error instanceof ClientError && (error.code === 'compacted' || error.message.includes('required revision has been compacted'));
+  return error instanceof ClientError && (error.code === 'compacted' || isRefusal(error, 'compacted'));
 }

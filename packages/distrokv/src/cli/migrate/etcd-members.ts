@@ -1,7 +1,7 @@
 // A connection to each member of etcd that can acknowledge a write, for the test of the fence. Every member decides for
 // itself whether a write is applied, so no member can answer for another.
 import { CodedError, messageOf } from '@distrokv/base';
-import { type Client, ClientError, type ClientOptions, createClient, type etcdserverpb as pb } from '@distrokv/client';
+import { type Client, type ClientOptions, createClient, type etcdserverpb as pb, isRefusal } from '@distrokv/client';
 
 /** A member is `unreachable`, or `accepts-writes`. A running copy reports either, and goes on following etcd. */
 export class FenceError extends CodedError<'unreachable' | 'accepts-writes'> {}
@@ -49,7 +49,7 @@ export class EtcdMembers implements AsyncDisposable {
     try {
       await client.delete(PROBE_KEY, { rangeEnd: PROBE_KEY, signal });
     } catch (error) {
-      if (!(error instanceof ClientError && error.message.includes('etcdserver: corrupt cluster'))) throw error;
+      if (!isRefusal(error, 'corrupt')) throw error;
       // The member has rejected the probe while applying it, so it has applied everything before it.
       return (await client.get(PROBE_KEY, { serializable: true, countOnly: true, signal })).header?.revision ?? 0;
     }

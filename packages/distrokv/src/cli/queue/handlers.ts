@@ -1,7 +1,7 @@
 // Handlers of the `queue` commands. They use the library's own `Queue`, with values as bytes.
 import { compareBytes, utf8 } from '@distrokv/base';
 import { type Client, ClientError, createClient } from '@distrokv/client';
-import { CursorError, type JobState, KvError, type Queue, type Store, bytes, connect } from '@distrokv/kv';
+import { CursorError, type JobState, KvError, type Queue, type Store, bytes, connectWith } from '@distrokv/kv';
 import { firstKeyValue, etcdserverpb as pb } from '@distrokv/proto';
 import {
   QueueKeys,
@@ -19,6 +19,7 @@ import type { Host } from '../host.ts';
 import { positive } from '../quota/limit-flags.ts';
 import { STATES } from './states.ts';
 import { type Job, type QueueSummary, type Style, jobJson, jobText, jobsText, jsonText, queueJson, queuesText, safe } from './print.ts';
+import { raiseWhileShared } from '../data-dir/advice.ts';
 
 const DEFAULT_LIMIT = 20;
 const MAX_GROUP_BYTES = 256;
@@ -51,7 +52,7 @@ export async function runHandler(handler: Handler, host: Host, globals: Globals,
     throw usage(`--group: the name of a group has 1 to ${MAX_GROUP_BYTES} bytes`);
   const run = handler(words, flags);
   await using client = createClient(await readConnection(globals));
-  await using kv = await connect(client).catch(throwForCommand);
+  await using kv = await connectWith(client, {}, globals.openStore && raiseWhileShared).catch(throwForCommand);
   const output = await run(kv, client).catch(throwForCommand);
   const style = { isTable: format === 'table', hex: globals.hex, columns: globals.columns };
   host.stdout.write(format === 'json' ? `${jsonText(output.json)}\n` : output.text(style));

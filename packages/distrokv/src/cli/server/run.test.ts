@@ -174,7 +174,7 @@ test('with a config file, an error that recommends a flag points to the file', a
   member.fail(new ServerError('fail-stop', 'start with --initial-cluster-state existing --rejoin'));
   await assert.rejects(done, {
     code: 'failed',
-    message: / --rejoin; set flags in the config file .*c\.yml, such as "initial-cluster-state: …"$/,
+    message: / --rejoin; set any flag in the config file .*c\.yml, as "name: value"$/,
   });
 });
 

@@ -1,7 +1,7 @@
 // Implements `distrokv server`: resolves the configuration, starts a member, and shuts it down gracefully on request.
-import { deferred, messageOf } from '@distrokv/base';
+import { deferred, messageOf, withNestedErrors } from '@distrokv/base';
 import { type Logger, type Timers, describeHang } from '@distrokv/env';
-import { type RunningServer, type StartOptions, startServer } from '@distrokv/server';
+import { type RunningServer, type StartOptions, startServer, ServerError } from '@distrokv/server';
 import { STOP_PATIENCE, processWatch } from '../command-env.ts';
 import { CommandError } from '../errors.ts';
 import { type Host, type Output, usesColor } from '../host.ts';
@@ -69,18 +69,11 @@ export async function runServer(host: Host, command: ServerCommand, start: Start
       start,
     );
   } catch (error) {
-    if (error instanceof Error && settings.configFile !== undefined) error.message += configFileHint(error.message, settings.configFile);
+    // The server's advice names flags, which would be ignored beside a config file.
+    if (error instanceof Error && settings.configFile !== undefined && withNestedErrors(error).some((each) => each instanceof ServerError))
+      error.message += `; set any flag in the config file ${settings.configFile}, as "name: value"`;
     throw error;
   }
-}
-
-/**
- * Returns a hint for an error message that recommends a flag. With a config file, flags on the command line would be
- * ignored.
- */
-function configFileHint(message: string, configFile: string): string {
-  const [flag] = /(?<= )--[a-z][a-z-]+/.exec(message) ?? [];
-  return flag === undefined ? '' : `; set flags in the config file ${configFile}, such as "${flag.slice(2)}: …"`;
 }
 
 /**

@@ -2,12 +2,13 @@
 // the order of their rows. The definitions of indexed spaces come last, because a server refuses the records that follow one.
 import { hex } from '@distrokv/base';
 import { classifyFailure } from '@distrokv/client';
-import { KvError, type Pair, type Space, bytes, connect } from '@distrokv/kv';
+import { KvError, type Pair, type Space, bytes, connectWith } from '@distrokv/kv';
 import { nameInDefinitionKey } from '@distrokv/proto';
 import { BatchedGroups, groupOfKey } from '@distrokv/queue-store';
 import { retryRequest } from '../client/retry.ts';
 import type { IndexGate } from '../indexes/index-gate.ts';
 import { LineError, type Row } from './row.ts';
+import { raiseWhileShared } from '../data-dir/advice.ts';
 
 /** DistroKV takes this many keys in one request. For etcd, it is halved until it fits `--max-txn-ops`. */
 const BATCH_ROWS = 2048;
@@ -27,9 +28,10 @@ export function sizeOf({ key, value }: Row): number {
 }
 
 /** Returns a warning for a row that a server with the default limit may reject. */
-export function sizeWarningOf(row: Row): string | undefined {
+export function sizeWarningOf(row: Row, hasDataDir: boolean): string | undefined {
   if (sizeOf(row) + REQUEST_OVERHEAD_BYTES <= DEFAULT_REQUEST_BYTES) return undefined;
-  const limit = `a request is limited to ${DEFAULT_REQUEST_BYTES} bytes (1.5 MiB) unless the server has a higher --max-request-bytes`;
+  const exception = hasDataDir ? `you ${raiseWhileShared('maxRequestBytes')}` : 'the server has a higher --max-request-bytes';
+  const limit = `a request is limited to ${DEFAULT_REQUEST_BYTES} bytes (1.5 MiB) unless ${exception}`;
   return `this row has ${sizeOf(row)} bytes, so the import may fail: ${limit}`;
 }
 
@@ -55,8 +57,9 @@ export class RowWriter {
    * The server's size limit is unknown, so a large `largest`, the largest row of the import, is written ahead of its
    * turn, unless it is the job of a group or a definition. Throws LineError if the server rejects it.
    */
-  static async create(gate: IndexGate, largest: (Row & { readonly line: number }) | undefined): Promise<RowWriter> {
-    const writer = new RowWriter(gate, (await connect(gate.client)).space(new Uint8Array(0), bytes, bytes));
+  static async create(gate: IndexGate, largest: (Row & { readonly line: number }) | undefined, hasDataDir: boolean): Promise<RowWriter> {
+    const store = await connectWith(gate.client, {}, hasDataDir ? raiseWhileShared : undefined);
+    const writer = new RowWriter(gate, store.space(new Uint8Array(0), bytes, bytes));
     if (
       largest === undefined ||
       sizeOf(largest) < ALWAYS_ACCEPTED_BYTES ||

@@ -15,6 +15,7 @@ import { Election } from '../shared/election.ts';
 import { toOpenError } from '../start-member.ts';
 import { type RootGuard, guardRootFiles } from './root-guard.ts';
 import type { VisitOptions } from './visit-options.ts';
+import { OPEN_TERMS } from '../option-names.ts';
 
 /** How often a visitor that runs the member looks for an application. Another user's cannot connect to announce itself. */
 const POLL_MS = 200;
@@ -86,7 +87,8 @@ export class StoreVisit implements LocalServer {
 }
 
 async function configOf({ path, use, limits = {} }: VisitOptions): Promise<ServerConfig> {
-  const { autoCompaction: _, ...config } = await memberConfig(path, limits);
+  const { autoCompaction: _, ...ofOpen } = await memberConfig(path, limits);
+  const config = { ...ofOpen, terms: { ...OPEN_TERMS, needsPeerPort: ': start the cluster, and use --endpoints instead of --data-dir' } };
   if (use === 'may-create') return config;
   const level = { holdsFeatureLevel: use === 'keeps-level', keepsRestoredHistory: true };
   // A server's alarm may be about a quota that this member does not know.

@@ -4,6 +4,7 @@
 // an attempt to enable a downgrade fails with an error that explains how to go back.
 import { GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import { etcdError } from '../../consensus/replica/errors.ts';
 
 const ERROR_OPTIONS = { isAnswer: true };
 
@@ -15,9 +16,8 @@ export function downgrade({ action, version }: pb.DowngradeRequest, clusterVersi
   const [major = 0, minor = 0] = clusterVersion.split('.').map(Number);
   if (action !== pb.DowngradeAction.CANCEL) {
     const target = /^(\d+)\.(\d+)(?:\.\d+)?$/.exec(version);
-    if (!target) throw new GrpcError('invalid-argument', 'etcdserver: wrong downgrade target version format', ERROR_OPTIONS);
-    if (Number(target[1]) !== major || Number(target[2]) !== minor - 1)
-      throw new GrpcError('invalid-argument', 'etcdserver: invalid downgrade target version', ERROR_OPTIONS);
+    if (!target) throw etcdError('bad-downgrade-format', ERROR_OPTIONS);
+    if (Number(target[1]) !== major || Number(target[2]) !== minor - 1) throw etcdError('bad-downgrade-target', ERROR_OPTIONS);
     if (action === pb.DowngradeAction.VALIDATE) return `${major}.${minor}`;
     const hint = 'older DistroKV members need no preparation; to return to etcd, run "snapshot save" and restore the snapshot there';
     throw new GrpcError('failed-precondition', `this cluster has nothing to downgrade: ${hint}`, ERROR_OPTIONS);

@@ -3,7 +3,7 @@ import { memberId, messageOf } from '@distrokv/base';
 import { type Env, Pacer, withDiskRemedy } from '@distrokv/env';
 import { GrpcError, type ServerCall, type ServerStream } from '@distrokv/grpc';
 import { describeBrokenLink } from '@distrokv/pictures';
-import { etcdserverpb as pb } from '@distrokv/proto';
+import { etcdserverpb as pb, etcdMessage } from '@distrokv/proto';
 import { waitsOutOutage } from '../../common/clients.ts';
 import type { EtcdSnapshotCreator } from '../../operations/etcd-snapshot/creator.ts';
 import type { MaintenanceMetrics } from './maintenance-metrics.ts';
@@ -103,7 +103,7 @@ function status(context: ServiceContext): pb.StatusResponse {
     featureLevel: store.level,
     unreachablePeers: unreachable,
     errors: [
-      ...(raft.leader === undefined ? ['etcdserver: no leader'] : []),
+      ...(raft.leader === undefined ? [etcdMessage('no-leader')] : []),
       ...activeAlarms(context).map(alarmText),
       ...problemsOf(context).map(({ text }) => text),
     ],

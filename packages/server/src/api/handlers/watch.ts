@@ -33,12 +33,12 @@ import {
   isEmptyRange,
   keyRange,
 } from '@distrokv/mvcc';
-import { etcdserverpb as pb } from '@distrokv/proto';
+import { etcdserverpb as pb, etcdMessage, REFUSAL_MARKERS } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
 import type { TrackedCall } from '../auth/revocations.ts';
 import { serverDefaults } from '../../common/config.ts';
 import { NIL_UUID } from '../../consensus/peers/handshake.ts';
-import { serverStopped } from '../../consensus/replica/errors.ts';
+import { serverStopped, etcdError } from '../../consensus/replica/errors.ts';
 import { type ServiceContext, header, isReplaced } from './context.ts';
 import { SLICE_MS } from '../../common/time-slices.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
@@ -227,7 +227,7 @@ class WatchStream implements WatchSink {
     this.#fragmentBytes = watchFragmentBytes ?? maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
   }
 
-  readonly #onAbort = (): void => this.end(new GrpcError('cancelled', 'etcdserver: watch canceled', { isAnswer: true }));
+  readonly #onAbort = (): void => this.end(etcdError('watch-canceled', { isAnswer: true }));
 
   async run(saved: SavedStream['watches']): Promise<void> {
     if (this.#call.signal.aborted) this.#onAbort();
@@ -346,7 +346,7 @@ class WatchStream implements WatchSink {
     const reject = (cancelReason: string): void => {
       this.#send({ header: header(this.#context, revision), watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
     };
-    if (request.startRevision < 0) return reject('etcdserver: mvcc: required revision has been compacted');
+    if (request.startRevision < 0) return reject(etcdMessage('compacted'));
     const authorized = key === request.key ? request : { ...request, key };
     const denied = this.#denialReason(authorized);
     if (denied !== undefined) return reject(denied);
@@ -562,7 +562,7 @@ class WatchStream implements WatchSink {
 
   tooLarge(watcher: Watcher, revision: number): void {
     this.#remove(watcher);
-    const cancelReason = `the events of revision ${revision} are too large to be sent: watch from revision ${revision + 1}, watch fewer keys, or omit prev_kv`;
+    const cancelReason = `the events of revision ${revision} are ${REFUSAL_MARKERS['too-large']} to be sent: watch from revision ${revision + 1}, watch fewer keys, or omit prev_kv`;
     this.#send({ header: header(this.#context, this.#context.store.watches.revision), watchId: watcher.tag, canceled: true, cancelReason });
   }
 

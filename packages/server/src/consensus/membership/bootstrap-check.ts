@@ -22,11 +22,12 @@ import type { Env, Logger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import type { Store } from '@distrokv/mvcc';
 import type { ServerConfig } from '../../common/config.ts';
-import { REJOIN_FLAGS, ServerError } from '../../common/errors.ts';
+import { ServerError } from '../../common/errors.ts';
 import { type PeerRejection, type Greeting, type IncarnationRegistry, ANONYMOUS_GREETING } from '../peers/handshake.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { PeerAddress, PeerTransport, Standing } from '../peers/transport.ts';
 import { hasPeerError, peerErrorMarkers } from '../../common/peer-errors.ts';
+import { FLAG_TERMS, type Terms } from '../../common/terms.ts';
 
 const INITIAL_BACKOFF_MS = 20;
 const MAX_BACKOFF_MS = 1000;
@@ -156,26 +157,27 @@ export class BootstrapCheck {
     const { replica, config, incarnations } = this.#options;
     if (kind === 'lost-memory') {
       const problem = `this member has a stale data directory and may have lost votes or acknowledged entries (${reason})`;
-      const fail = (): false => this.#fail(problem, rejoinRemedy(config));
+      const fail = (): false => this.#fail(problem, (terms) => rejoinRemedy(config, terms));
       incarnations.markStale().then(fail, fail);
       return;
     }
     if (kind === 'superseded') {
-      this.#fail(`this member's data directory belongs to an earlier cluster (${reason})`, rejoinRemedy(config));
+      this.#fail(`this member's data directory belongs to an earlier cluster (${reason})`, (terms) => rejoinRemedy(config, terms));
       return;
     }
     this.#rejectedBy.add(peer);
     const { voters } = replica().status.configuration;
     if (2 * voters.filter((voter) => this.#rejectedBy.has(voter)).length <= voters.length) return;
-    this.#fail(`this member's data directory belongs to an earlier cluster or another restore (${reason})`, rejoinRemedy(config));
+    this.#fail(`this member's data directory belongs to an earlier cluster or another restore (${reason})`, (terms) =>
+      rejoinRemedy(config, terms),
+    );
   }
 
   /** Called when the current leader knows that this member acknowledged entries that are missing from its log. */
   onLostEntries(): void {
     const { config } = this.#options;
-    this.#fail(
-      'this member has lost log entries that it acknowledged, because its data directory is stale or corrupt',
-      rejoinRemedy(config),
+    this.#fail('this member has lost log entries that it acknowledged, because its data directory is stale or corrupt', (terms) =>
+      rejoinRemedy(config, terms),
     );
   }
 
@@ -261,14 +263,16 @@ export class BootstrapCheck {
     if (known)
       return this.#fail(
         `this member has an empty data directory, but the member at ${known.address} reports that it has participated before, so its data was lost`,
-        `${rejoinRemedy(config)}; if you are recreating the cluster, move the data directory of ${known.address} aside instead`,
+        (terms) =>
+          `${rejoinRemedy(config, terms)}; if you are recreating the cluster, move the data directory of ${known.address} aside instead`,
       );
     if (count('new') > 0) return true;
     const mismatched = results.filter(({ reason }) => hasPeerError(reason, 'cluster-id-mismatch'));
     if (2 * mismatched.length > results.length)
       return this.#fail(
         `this member's configuration yields cluster ID ${hexId(clusterId)}, but its peers have a different one (${mismatched[0]?.reason})`,
-        'if this member was added to a running cluster, start it with --initial-cluster-state existing; otherwise use the same --initial-cluster and --initial-cluster-token on all members',
+        (terms) =>
+          `if this member was added to a running cluster, start it with ${terms.join}; otherwise use the same ${terms.clusterIdentity} on all members`,
       );
     // Without this check, two new members could form a majority and serve an empty store next to the cluster that has
     // the data.
@@ -276,7 +280,8 @@ export class BootstrapCheck {
     if (withData)
       return this.#fail(
         `a cluster with data is already running at ${withData.address}, and this member is not part of it`,
-        'to join it, run "distrokv member add" there and start this member with --initial-cluster-state existing; otherwise stop that cluster and move its data aside',
+        (terms) =>
+          `to join it, run "distrokv member add" there and start this member with ${terms.join}; otherwise stop that cluster and move its data aside`,
       );
     // A majority of all members, including this one, must be empty.
     return count('unknown') === 0 && 2 * (count('empty') + 1) > results.length + 1 ? true : undefined;
@@ -307,16 +312,16 @@ export class BootstrapCheck {
     return name ? `${name} (${hexId(member)})` : hexId(member);
   }
 
-  #fail(problem: string, remedy: string): false {
+  #fail(problem: string, remedy: (terms: Terms) => string): false {
     this.#stopped = true;
-    this.#options.onFatal(new ServerError('lost-data', `${problem}: ${remedy}`));
+    this.#options.onFatal(new ServerError('lost-data', (terms) => `${problem}: ${remedy(terms)}`));
     return false;
   }
 }
 
 const WAITING_MESSAGE = 'this member has an empty data directory and is waiting for its peers to confirm that it is new';
-const REJOIN_REMEDY = `if that process is a copy, stop it; otherwise move its data directory aside and start it with ${REJOIN_FLAGS}`;
+const REJOIN_REMEDY = `if that process is a copy, stop it; otherwise move its data directory aside and start it with ${FLAG_TERMS.rejoin}`;
 
-function rejoinRemedy({ dataDirectory }: ServerConfig): string {
-  return `to rejoin as a new member, move ${dataDirectory} aside and start with ${REJOIN_FLAGS}; keep the old directory until the cluster serves its data`;
+function rejoinRemedy({ dataDirectory }: ServerConfig, terms: Terms): string {
+  return `to rejoin as a new member, move ${dataDirectory} aside and start with ${terms.rejoin}; keep the old directory until the cluster serves its data`;
 }

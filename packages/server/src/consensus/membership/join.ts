@@ -17,6 +17,7 @@ import type { LogIdentity } from '../raft-log/codec.ts';
 import { knownPeerUrls } from './peers-file.ts';
 import { TlsFiles } from '../../common/tls-files.ts';
 import { hasPeerError } from '../../common/peer-errors.ts';
+import { type Wording, word } from '../../common/terms.ts';
 
 const ROUNDS = 10;
 const RETRY_DELAY_MS = 1000;
@@ -25,7 +26,8 @@ const ROUNDS_WHILE_RUNNING = 3;
 /** Returns the IDs that the cluster has assigned to this member. Throws `ServerError` with code `cannot-join`. */
 export async function joinCluster({ config, env, logger }: { config: ServerConfig; env: Env; logger: Logger }): Promise<LogIdentity> {
   const others = await knownPeerUrls(env, config);
-  if (others.length === 0) throw cannotJoin('--initial-cluster lists no other member: add a running member as NAME=http://HOST:PORT');
+  if (others.length === 0)
+    throw cannotJoin((terms) => `${terms.initialCluster} lists no other member: add a running member ${terms.asListedMember}`);
   const files = config.peerTls && (await TlsFiles.open(env, config.peerTls));
   const dialOptions = { env, electionMs: config.electionMs, tls: () => files?.client };
   const auth = await callerAuth({ env, config });
@@ -34,14 +36,17 @@ export async function joinCluster({ config, env, logger }: { config: ServerConfi
   for (let round = 0; round < ROUNDS; round++) {
     if (round > 0) await env.timers.sleep(RETRY_DELAY_MS);
     if (round >= ROUNDS_WHILE_RUNNING && hasPeerError(rejection, 'member-running'))
-      throw cannotJoin(`${rejection}; to replace that member, stop it first`);
+      throw cannotJoin(
+        (terms) =>
+          `member ${config.name} runs, and has its data: ${terms.alsoRejoin} is for a member whose disk was lost; to replace that member, stop it first`,
+      );
     rejection = '';
     for (const url of others) {
       try {
         return await requestJoin(url, config, dialOptions, auth);
       } catch (error) {
         const reason = `${url}: ${messageOf(error)}`;
-        if (error instanceof GrpcError && error.code === 'unauthenticated') throw cannotJoin(reason);
+        if (error instanceof GrpcError && error.code === 'unauthenticated') throw cannotJoin((terms) => reason + terms.needsPeerSecret);
         if (error instanceof GrpcError && (error.code === 'unavailable' || error.code === 'deadline-exceeded')) outage = reason;
         else rejection = reason;
         logger.warn('join request failed', { url, reason: messageOf(error) });
@@ -50,12 +55,13 @@ export async function joinCluster({ config, env, logger }: { config: ServerConfi
   }
   if (rejection === '') throw cannotJoin(`${outage}; check that the other members are reachable and have a leader, and start again`);
   throw cannotJoin(
-    `${rejection}; add this member first (distrokv member add ${config.name} --peer-urls=…), or start it with --rejoin if its disk was lost`,
+    (terms) =>
+      `${rejection}; add this member first (distrokv member add ${config.name} --peer-urls=…), or start it with ${terms.alsoRejoin} if its disk was lost`,
   );
 }
 
-function cannotJoin(reason: string): ServerError {
-  return new ServerError('cannot-join', `cannot join the running cluster: ${reason}`);
+function cannotJoin(reason: Wording): ServerError {
+  return new ServerError('cannot-join', (terms) => `cannot join the running cluster: ${word(reason, terms)}`);
 }
 
 async function requestJoin(url: string, config: ServerConfig, dialOptions: DialOptions, auth: PeerAuth): Promise<LogIdentity> {

@@ -415,7 +415,9 @@ export class Peers implements PeerSender {
     if (hello.formatVersion !== FORMAT_VERSION)
       throw rejection(`unsupported peer protocol version ${hello.formatVersion}: this member supports version ${FORMAT_VERSION}`);
     if (hello.clusterId !== clusterId)
-      throw rejection(`etcdserver: cluster ID mismatch: this member belongs to cluster ${hexId(clusterId)}, not ${hexId(hello.clusterId)}`);
+      throw rejection(
+        `${peerErrorMarkers['cluster-id-mismatch']}: this member belongs to cluster ${hexId(clusterId)}, not ${hexId(hello.clusterId)}`,
+      );
     if (hello.memberId === localId) throw rejection(`both sides of the connection are member ${hexId(localId)}: check the peer URLs`);
     if (hello.memberId === 0n) throw rejection('the hello has no member ID');
     const sender = memberId(hello.memberId);

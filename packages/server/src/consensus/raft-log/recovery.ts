@@ -15,7 +15,7 @@ import {
   scanLog,
   syncDirectoryOrFail,
 } from '@distrokv/log-file';
-import { DamageError, REJOIN_FLAGS, ServerError } from '../../common/errors.ts';
+import { DamageError, ServerError } from '../../common/errors.ts';
 import { listDirectory } from '../../common/files.ts';
 import { SECTOR_BYTES, isReadError, readAroundBadSectors } from './bad-sectors.ts';
 import { type BatchRecord, type LogIdentity, type LogRecord, type SegmentHeader, decodeRecord, encodeHeader } from './codec.ts';
@@ -122,8 +122,8 @@ export async function recoverSegments(
  */
 function withRemedy(cause: ServerError, directory: string): DamageError {
   const path = directory.replace(/\/raft$/, '');
-  const remedy = `if this is the only member, run "distrokv repair ${path}"; otherwise move ${path} away and start with ${REJOIN_FLAGS}`;
-  return new DamageError('raft', `${cause.message}; ${remedy}`, { cause });
+  const remedy = `if this is the only member, run "distrokv repair ${path}"; otherwise move ${path} away`;
+  return new DamageError('raft', (terms) => `${cause.message}; ${remedy} and start with ${terms.rejoin}`, { cause });
 }
 
 async function recoverInto(

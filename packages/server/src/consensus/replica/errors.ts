@@ -1,6 +1,7 @@
-// Errors that are caused by the state of the cluster rather than by the request. Clients match on etcd's messages, so
-// those must not change.
+// Errors that are caused by the state of the cluster rather than by the request.
+import type { CodedErrorOptions } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
+import { type EtcdErrorCode, REFUSAL_MARKERS, etcdMessage, etcdStatus, hasEtcdPrefix, isRefusalText } from '@distrokv/proto';
 
 /**
  * Marks an error as an expected response, which is cheaper to create. These errors can occur thousands of times a
@@ -8,38 +9,38 @@ import { GrpcError } from '@distrokv/grpc';
  */
 const EXPECTED_ERROR = { isAnswer: true };
 
+export const etcdError = (code: EtcdErrorCode, options?: CodedErrorOptions): GrpcError =>
+  new GrpcError(etcdStatus(code), etcdMessage(code), options);
+
 /** The outcome is unknown: the command may still be applied. */
-export const timedOut = (): GrpcError => new GrpcError('unavailable', 'etcdserver: request timed out', EXPECTED_ERROR);
-export const serverStopped = (): GrpcError => new GrpcError('unavailable', 'etcdserver: server stopped', EXPECTED_ERROR);
-export const noLeader = (): GrpcError => new GrpcError('unavailable', 'etcdserver: no leader', EXPECTED_ERROR);
-export const notLeader = (): GrpcError => new GrpcError('failed-precondition', 'etcdserver: not leader');
-export const badLeaderTransferee = (): GrpcError => new GrpcError('failed-precondition', 'etcdserver: bad leader transferee');
-export const notSupportedForLearner = (): GrpcError =>
-  new GrpcError('failed-precondition', 'etcdserver: rpc not supported for learner', EXPECTED_ERROR);
+export const timedOut = (): GrpcError => etcdError('timed-out', EXPECTED_ERROR);
+export const serverStopped = (): GrpcError => etcdError('stopped', EXPECTED_ERROR);
+export const noLeader = (): GrpcError => etcdError('no-leader', EXPECTED_ERROR);
+export const notLeader = (): GrpcError => etcdError('not-leader');
+export const badLeaderTransferee = (): GrpcError => etcdError('bad-transferee');
+export const notSupportedForLearner = (): GrpcError => etcdError('learner', EXPECTED_ERROR);
 /** Has the status UNKNOWN, as in etcd. The transfer may still complete. */
-export const timedOutLeaderTransfer = (): GrpcError =>
-  new GrpcError('unknown', 'etcdserver: request timed out, leader transfer took too long');
+export const timedOutLeaderTransfer = (): GrpcError => etcdError('transfer-timed-out');
 /** The command needs a feature level that a connected member lacks. See `feature-levels.ts`. */
 export const olderMember = (name: string): GrpcError =>
-  new GrpcError('failed-precondition', `the cluster has a member that runs an older version (${name}): upgrade it first`);
+  new GrpcError('failed-precondition', `the cluster has a member that ${REFUSAL_MARKERS['older-member']} (${name}): upgrade it first`);
 /**
  * The command needs a feature level that a disconnected member may lack. It can be retried once that member connects.
  */
 export class MemberNotConnected extends GrpcError {
   constructor(name: string) {
-    super('failed-precondition', `member ${name} is not connected, and may run an older version: start it, or remove it, first`);
+    super(
+      'failed-precondition',
+      `member ${name} is not connected, and ${REFUSAL_MARKERS['maybe-older-member']}: start it, or remove it, first`,
+    );
   }
 }
 /** Like the two errors above, this makes the TypeScript API fall back to the etcd API. */
 export const featureLevelHeld = (): GrpcError =>
-  new GrpcError(
-    'failed-precondition',
-    'this member must remain able to run an older version: restart it without --hold-feature-level first',
-  );
-export const tooManyRequests = (): GrpcError => new GrpcError('resource-exhausted', 'etcdserver: too many requests', EXPECTED_ERROR);
+  new GrpcError('failed-precondition', `${REFUSAL_MARKERS['feature-level-held']}: restart it without --hold-feature-level first`);
+export const tooManyRequests = (): GrpcError => etcdError('too-many-requests', EXPECTED_ERROR);
 /** The write had no effect. See `write-pipelines.ts`. */
-export const outOfOrder = (): GrpcError =>
-  new GrpcError('aborted', 'etcdserver: write was not applied, because it is out of turn among the writes to its key', EXPECTED_ERROR);
+export const outOfOrder = (): GrpcError => etcdError('out-of-turn', EXPECTED_ERROR);
 
 /**
  * The member may not serve clients yet (`readiness.ts`), and the request had no effect. The message begins like
@@ -50,13 +51,13 @@ export class NotReady extends GrpcError {
   /** `reason`: what the member is waiting for, if that is known. */
   constructor(reason?: string) {
     const remedy = reason ?? 'retry, or use another member';
-    super('unavailable', `etcdserver: no leader has brought this member up to date yet: ${remedy}`, EXPECTED_ERROR);
+    super('unavailable', `${etcdMessage('no-leader')} has brought this member up to date yet: ${remedy}`, EXPECTED_ERROR);
   }
 }
 
 /** The member is unfit (`fitness.ts`), and the request had no effect. The message begins like that of `NotReady`. */
 export const steppedAside = (problem: string, wasRefused: boolean): GrpcError =>
-  new GrpcError('unavailable', `etcdserver: no leader can be reached in time, so use another member: this one ${problem}`, {
+  new GrpcError('unavailable', `${etcdMessage('no-leader')} can be reached in time, so use another member: this one ${problem}`, {
     ...EXPECTED_ERROR,
     wasRefused,
   });
@@ -74,7 +75,7 @@ export class Interrupted extends GrpcError {
 
 /** Whether an error tells the client that its request had no effect, and may be sent again. */
 export function promisesNoEffect(error: unknown): boolean {
-  return error instanceof GrpcError && /^etcdserver: (no leader|too many requests)/.test(error.message);
+  return error instanceof GrpcError && hasEtcdPrefix(error.message) && isRefusalText(error.message, 'no-leader', 'too-many-requests');
 }
 
 /** Rethrows the error of a later step of a request whose earlier steps have taken effect. */

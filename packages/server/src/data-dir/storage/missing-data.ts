@@ -4,15 +4,15 @@
 import { type Env, FsError } from '@distrokv/env';
 import { isShortage } from '@distrokv/lsm';
 import type { Store, StoreState } from '@distrokv/mvcc';
-import { DamageError, REJOIN_FLAGS, ServerError, removedText } from '../../common/errors.ts';
+import { DamageError, ServerError, removedText } from '../../common/errors.ts';
 import { isManifestCut } from '../cut-manifest.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import { MANIFEST, discardStaging, stagingDirectory } from '../staging.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 
 function damage(part: DamageError['part'], path: string, problem: string): DamageError {
-  const remedy = `put back whatever was moved or renamed; failing that, if this is the only member, run "distrokv repair ${path}"; otherwise move ${path} aside and start with ${REJOIN_FLAGS}`;
-  return new DamageError(part, `${problem}: nothing was changed; ${remedy}`);
+  const remedy = `put back whatever was moved or renamed; failing that, if this is the only member, run "distrokv repair ${path}"; otherwise move ${path} aside`;
+  return new DamageError(part, (terms) => `${problem}: nothing was changed; ${remedy} and start with ${terms.rejoin}`);
 }
 
 /** Returns the `identity` option for a log that must exist. A new one would let the member forget its votes. */

@@ -6,6 +6,7 @@ import type { Store } from '@distrokv/mvcc';
 import type { ServerConfig } from '../../common/config.ts';
 import { ServerError } from '../../common/errors.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
+import { type Wording, word } from '../../common/terms.ts';
 
 /**
  * Throws `ServerError` with code `invalid-config` on a mismatch. Does nothing unless the directory was restored and its
@@ -18,14 +19,16 @@ export function checkRestoredIdentity(store: Store, log: RaftLog, config: Server
   const { name, dataDirectory, initialCluster, initialAdvertisePeerUrls } = config;
   const urls = initialAdvertisePeerUrls.map(({ text }) => text);
   // The advice does not repeat --initial-cluster. kubeadm's manifests list different members on each node.
-  const mismatchError = (reason: string): ServerError =>
+  const mismatchError = (reason: Wording): ServerError =>
     new ServerError(
       'invalid-config',
-      `${dataDirectory} was restored ${reason}; nothing was changed: move it aside and restore again with --name ${name} --initial-advertise-peer-urls ${urls.join()} and an --initial-cluster that lists all members; every member must be restored with that same list`,
+      (terms) =>
+        `${dataDirectory} was restored ${word(reason, terms)}; nothing was changed: move it aside and restore again with --name ${name} --initial-advertise-peer-urls ${urls.join()} and an --initial-cluster that lists all members; every member must be restored with that same list`,
     );
   if (initialCluster.length > members.length)
     throw mismatchError(
-      `as a cluster of ${members.length} (${members.flatMap(({ peerURLs }) => peerURLs).join()}), but --initial-cluster lists ${initialCluster.length} members, which would not form one cluster`,
+      (terms) =>
+        `as a cluster of ${members.length} (${members.flatMap(({ peerURLs }) => peerURLs).join()}), but ${terms.initialCluster} lists ${initialCluster.length} members, which would not form one cluster`,
     );
   const hasAdvertisedUrl = ({ peerURLs }: (typeof members)[number]): boolean => peerURLs.some((url) => urls.includes(url));
   const self = members.find(({ id }) => id === log.identity.memberId);

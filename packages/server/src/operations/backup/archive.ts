@@ -3,6 +3,7 @@
 // authenticates it.
 import type { Env, Timer } from '@distrokv/env';
 import { ServerError } from '../../common/errors.ts';
+import type { Wording } from '../../common/terms.ts';
 import { readKeyId, seal, unseal } from './envelope.ts';
 import { NO_KEY } from './encryption-keys.ts';
 import { keyIdOf } from './key-id.ts';
@@ -39,7 +40,7 @@ export class MissingObjectError extends ServerError {
 
 /** The object needs a key that was not given, or is not encrypted although it should be. */
 export class KeyMismatchError extends ServerError {
-  constructor(message: string) {
+  constructor(message: Wording) {
     super('invalid-config', message);
   }
 }
@@ -181,7 +182,9 @@ export class Archive implements BackupPlace {
     const key = keys.find((each) => keyIdOf(each) === id);
     if (key) return key;
     const available = keys.length === 0 ? 'no key was given' : `the key file has only ${keys.map(keyIdOf).join(', ')}`;
-    throw new KeyMismatchError(`${title} is encrypted with key ${id}, but ${available}: pass a --backup-key-file that has this key`);
+    throw new KeyMismatchError(
+      (terms) => `${title} is encrypted with key ${id}, but ${available}: pass a ${terms.backupKeyFile} that has this key`,
+    );
   }
 
   titleOf(name: string): string {

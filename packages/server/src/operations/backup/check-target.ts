@@ -2,10 +2,9 @@
 //
 // A backup without its store shows that the store was lost, or that its volume is not mounted. An encrypted backup without a
 // key shows that a setting was lost. A backup that has gone on without its store shows that the store is a leftover.
-import { messageOf } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import type { BackupSettings } from '../../common/backup-target.ts';
-import { ServerError } from '../../common/errors.ts';
+import { ServerError, messageIn } from '../../common/errors.ts';
 import { TIMELINE_ID, type TimelineRecord } from '../../data-dir/timeline-record.ts';
 import { Archive, callTimeoutMs } from './archive.ts';
 import { listBaseBackups, listSuccessors } from './catalog.ts';
@@ -15,10 +14,11 @@ import { unlessUnreadable } from './log-shipper.ts';
 import { forEachConcurrently } from './prefetch.ts';
 import { readHead } from './timeline-head.ts';
 import { chooseTimeline, readTimeline, timelineIds } from './timelines.ts';
+import { type Terms, type Wording, word } from '../../common/terms.ts';
 
 /** The target can be read, and must not be used with these settings. */
 export class RefusedTargetError extends ServerError {
-  constructor(message: string) {
+  constructor(message: Wording) {
     super('invalid-config', message);
   }
 }
@@ -29,18 +29,19 @@ export class RefusedTargetError extends ServerError {
  */
 export function hasEarlierBackup(env: Env, { place, keys, restores }: BackupSettings, dataDirectory: string): Promise<boolean> {
   return holdsBackup(new Archive(place, { env, keys, timeoutMs: callTimeoutMs(place) })).catch((cause: unknown) => {
-    const problem = `${dataDirectory} has no store, and ${place.title} may hold its backup, but cannot be read (${messageOf(cause)})`;
-    const ways =
-      restores === true ? 'repair that, and start again' : 'repair that, or if this store is new, start it once without --backup-to';
-    throw new ServerError('invalid-config', `${problem}: ${ways}`, { cause });
+    const problem = `${dataDirectory} has no store, and ${place.title} may hold its backup, but cannot be read`;
+    const ways = (terms: Terms): string =>
+      restores === true ? 'repair that, and start again' : `repair that, or if this store is new, start it once without ${terms.backup}`;
+    throw new ServerError('invalid-config', (terms) => `${problem} (${messageIn(terms, cause)}): ${ways(terms)}`, { cause });
   });
 }
 
 /** Throws `invalid-config` unless a new, empty store may be created for this target. `ways` says how to get the old one back. */
-export async function checkNoEarlierBackup(env: Env, settings: BackupSettings, dataDirectory: string, ways: string): Promise<void> {
+export async function checkNoEarlierBackup(env: Env, settings: BackupSettings, dataDirectory: string, ways: Wording): Promise<void> {
   if (await hasEarlierBackup(env, settings, dataDirectory))
     throw new RefusedTargetError(
-      `${dataDirectory} has no store, but ${settings.place.title} holds the backup of one: ${ways}; to start empty, choose another --backup-to`,
+      (terms) =>
+        `${dataDirectory} has no store, but ${settings.place.title} holds the backup of one: ${word(ways, terms)}; to start empty, choose another ${terms.backupTo}`,
     );
 }
 
@@ -52,7 +53,8 @@ export async function checkTarget(archive: Archive, { id, origin }: TimelineReco
   // A process without the backup's settings has created the store, so the check of its first start was left out.
   if (origin === 'first-start' && !ids.some((each) => each === id) && (await holdsBackup(archive, id)))
     throw new RefusedTargetError(
-      `${archive.title} holds the backup of another store: if this store was created in its place by mistake, move the data directory aside and restore that one; otherwise choose another --backup-to`,
+      (terms) =>
+        `${archive.title} holds the backup of another store: if this store was created in its place by mistake, move the data directory aside and restore that one; otherwise choose another ${terms.backupTo}`,
     );
   if (archive.keyId === NO_KEY)
     await forEachConcurrently(ids, archive.concurrency, async (each) => checkKey(archive, (await keyOfHead(archive, each)) ?? NO_KEY));
@@ -74,14 +76,16 @@ export async function checkIsLatestRun(archive: Archive, { id }: TimelineRecord,
   // Each restore raises the revision.
   if (latestId !== id && ((await readTimeline(archive, latestId))?.end.revision ?? 0) > revision)
     throw new RefusedTargetError(
-      `this store is out of date, because a later run has restored it and has continued its backup in ${archive.title}: move the data directory aside to restore the latest state, or choose another --backup-to to go on with this one`,
+      (terms) =>
+        `this store is out of date, because a later run has restored it and has continued its backup in ${archive.title}: move the data directory aside to restore the latest state, or choose another ${terms.backupTo} to go on with this one`,
     );
 }
 
 function checkKey(archive: Archive, usedKey: string): void {
   if (usedKey !== NO_KEY && archive.keyId === NO_KEY)
     throw new RefusedTargetError(
-      `${archive.title} holds an encrypted backup, but no key was given: set --backup-key-file; to back up without encryption, choose another --backup-to`,
+      (terms) =>
+        `${archive.title} holds an encrypted backup, but no key was given: set ${terms.backupKeyFile}; to back up without encryption, choose another ${terms.backupTo}`,
     );
 }
 

@@ -27,7 +27,8 @@ import { RefusedTargetError, checkIsLatestRun, checkTarget } from './check-targe
 import { type ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { mergeOldest } from './segment-merge.ts';
 import type { BackupSettings } from '../../common/backup-target.ts';
-import { DamageError } from '../../common/errors.ts';
+import { DamageError, messageIn } from '../../common/errors.ts';
+import type { Terms } from '../../common/terms.ts';
 import { pruneReplacedTimelines } from './replaced-timelines.ts';
 import { pruneTimeline, removeUnfinishedBases } from './retention.ts';
 import { ForkDetectedError, LogShipper, type LogShipperOptions } from './log-shipper.ts';
@@ -66,6 +67,7 @@ export interface ContinuousBackupOptions {
   readonly env: Env;
   readonly logger: Logger;
   readonly settings: BackupSettings;
+  readonly terms?: Terms | undefined;
   readonly store: Store;
   readonly log: RaftLog;
   readonly replica: Pick<Replica, 'id' | 'leader' | 'isCurrent' | 'canPropose' | 'linearize' | 'propose'>;
@@ -212,7 +214,7 @@ export class ContinuousBackup {
     try {
       if (this.#shipper?.hasWritesUpTo(position) === true) return undefined;
     } catch (error) {
-      return messageOf(error); // The log cannot be read.
+      return messageIn(this.#options.terms, error); // The log cannot be read.
     }
     const failure = this.#failing.get('ship') ?? this.#failing.get('base');
     return failure ? messageOf(failure.error) : 'the backup is still being written';
@@ -245,7 +247,7 @@ export class ContinuousBackup {
         if (this.#shortfall(position) === undefined) return;
         const reason = messageOf(error);
         logger.warn('the last entries of the log are not in the backup; the next leader will ship them', { reason });
-        settings.onFailure?.({ message: reason, error, isAtStop: true });
+        settings.onFailure?.({ message: messageIn(this.#options.terms, error), error, isAtStop: true });
       });
     this.#leaderState = undefined;
     this.#isStopped = true;
@@ -321,7 +323,7 @@ export class ContinuousBackup {
       if (error instanceof SilentTargetError) this.#leaderState.ticks = 1;
       if (!this.#errors.admit(atMs)) return;
       logger.error(FAILURE_MESSAGES[task], { to: settings.place.title, reason: messageOf(error) });
-      settings.onFailure?.({ message: `${FAILURE_MESSAGES[task]}: ${messageOf(error)}`, error, isAtStop: false });
+      settings.onFailure?.({ message: `${FAILURE_MESSAGES[task]}: ${messageIn(this.#options.terms, error)}`, error, isAtStop: false });
     };
     const done = work().then(() => void this.#failing.delete(task), onFailure);
     this.#running.set(

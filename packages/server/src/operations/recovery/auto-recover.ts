@@ -20,7 +20,7 @@ import { verifyStore } from '@distrokv/lsm';
 import type { ServerConfig } from '../../common/config.ts';
 import { damagedPart, isUnreadableTable } from '../../common/corruption.ts';
 import { REPAIRED_PREFIX, dataPath, hasMarker, readMarker, removeMarkers, writeMarker } from '../../common/data-files.ts';
-import { DamageError, ServerError } from '../../common/errors.ts';
+import { DamageError, ServerError, messageIn } from '../../common/errors.ts';
 import type { CheckedStore } from '../../data-dir/check-store.ts';
 import { openDataDirectory } from '../../data-dir/data-directory.ts';
 import { clearForNewMember, finishInstall } from '../../data-dir/install.ts';
@@ -33,6 +33,7 @@ import { checkLogEnd, missingLog } from '../../data-dir/storage/missing-data.ts'
 import { type Storage, type StorageOptions, openStorage } from '../../data-dir/storage/storage.ts';
 import { type ReplaceOptions, replaceStoreFromPeer } from './replace-store.ts';
 import { clearPart } from '../../data-dir/own-files.ts';
+import type { Terms } from '../../common/terms.ts';
 
 /** The prefix of the marker's text if an SSTable read failed with an I/O error, which may be transient. */
 const READ_ERROR_PREFIX = 'unread: ';
@@ -92,7 +93,10 @@ async function checkCorruptionMarker({ config, env, logger }: Pick<RecoveryOptio
   if (marker === undefined) return;
   const db = dataPath(path, 'db');
   if (marker.startsWith(REPAIRED_PREFIX))
-    throw new DamageError('db', `${db} was repaired without its peers, so it is served only after a start with --force-new-cluster`);
+    throw new DamageError(
+      'db',
+      (terms) => `${db} was repaired without its peers, so it is served only after a start with ${terms.forceNewCluster}`,
+    );
   const wasReadError = marker.startsWith(READ_ERROR_PREFIX);
   const reason = wasReadError ? marker.slice(READ_ERROR_PREFIX.length) : marker;
   if (!wasReadError || !(await isIntact(env, db)))
@@ -183,12 +187,16 @@ async function rejoinAsNewMember(options: RecoveryOptions, cause: DamageError): 
   try {
     identity = await join(withRejoin(config));
   } catch (error) {
-    const remedy =
-      'start this member again when the others have a quorum; if they cannot form one, start a member with intact files with --force-new-cluster; ' +
+    const remedy = (terms: Terms): string =>
+      `start this member again when the others have a quorum; if they cannot form one, start a member with intact files with ${terms.forceNewCluster}; ` +
       `only if there is none, run "distrokv lsm repair ${path}" and force this one`;
-    throw new ServerError('corrupt', `${cause.message}; automatic rejoin as a new member failed: ${messageOf(error)}; ${remedy}`, {
-      cause,
-    });
+    throw new ServerError(
+      'corrupt',
+      (terms) => `${messageIn(terms, cause)}; automatic rejoin as a new member failed: ${messageIn(terms, error)}; ${remedy(terms)}`,
+      {
+        cause,
+      },
+    );
   }
   await withLock(env, path, async () => {
     const installationOf: ReplaceOptions['installationOf'] = () => ({ replaces: 'member', log: { identity } });

@@ -12,7 +12,7 @@ import type { Env } from '@distrokv/env';
 import type { RepairReport } from '@distrokv/lsm';
 import { rebuildState } from '@distrokv/mvcc';
 import { REPAIRED_PREFIX, dataPath, hasMarker } from '../../common/data-files.ts';
-import { REJOIN_FLAGS, ServerError } from '../../common/errors.ts';
+import { ServerError } from '../../common/errors.ts';
 import { isDirectory } from '../../common/files.ts';
 import { checkStore } from '../../data-dir/check-store.ts';
 import { asServerError, hasStartedBefore, openDataDirectory } from '../../data-dir/data-directory.ts';
@@ -23,6 +23,7 @@ import { withEngine } from '../../data-dir/offline-engine.ts';
 import { type RebuiltMember, type RepairPosition, rebuild } from '../../data-dir/rebuild.ts';
 import { nextKeptPath } from '../../data-dir/set-aside.ts';
 import { cloneStore, discardStaging, stagedStore } from '../../data-dir/staging.ts';
+import { FLAG_TERMS } from '../../common/terms.ts';
 
 /** The losses that wrong indexes reveal. The others arise only if the log is applied. */
 const INDEX_LOSSES: readonly Loss['kind'][] = ['key', 'part'];
@@ -111,7 +112,7 @@ export async function prepareRepair(
     if (rebuilt.hasPeers && !allowsPeers)
       throw new ServerError(
         'corrupt',
-        `${path} belongs to a multi-member cluster, and a repaired log could lose a vote: nothing was changed; move ${path} aside and start this member with ${REJOIN_FLAGS}; ` +
+        `${path} belongs to a multi-member cluster, and a repaired log could lose a vote: nothing was changed; move ${path} aside and start this member with ${FLAG_TERMS.rejoin}; ` +
           `if no member is intact, run "distrokv lsm repair ${path}" and start with --force-new-cluster`,
       );
     const { outcome, ...changes } = await stage(env, path, rebuilt);

@@ -8,7 +8,7 @@ import { type Env, FsError, type Logger } from '@distrokv/env';
 import { LsmError } from '@distrokv/lsm';
 import type { ServerConfig } from '../../common/config.ts';
 import { hasMarker } from '../../common/data-files.ts';
-import { type DamageError, ServerError } from '../../common/errors.ts';
+import { type DamageError, ServerError, messageIn } from '../../common/errors.ts';
 import type { CheckedStore } from '../../data-dir/check-store.ts';
 import { type Installation, commitInstall } from '../../data-dir/install.ts';
 import { discardReplacedData } from '../../data-dir/set-aside.ts';
@@ -18,6 +18,7 @@ import { targetsOf } from '../../consensus/peers/address.ts';
 import type { Borrow, LentSnapshot } from '../../consensus/peers/transport.ts';
 import type { LogIdentity } from '../../consensus/raft-log/codec.ts';
 import { SnapshotReceiver } from '../../data-dir/snapshot/receiver.ts';
+import type { Terms } from '../../common/terms.ts';
 
 const ROUNDS = 10;
 const RETRY_DELAY_MS = 1000;
@@ -60,12 +61,12 @@ export async function replaceStoreFromPeer(options: ReplaceOptions): Promise<Che
       }
     }
   }
-  const remedy =
+  const remedy = (terms: Terms): string =>
     'start this member again when one is running; if no member has intact data, restore the cluster from a backup, ' +
-    `or run "distrokv lsm repair ${path}" on one member and start it with --force-new-cluster`;
+    `or run "distrokv lsm repair ${path}" on one member and start it with ${terms.forceNewCluster}`;
   throw new ServerError(
     'corrupt',
-    `${cause.message}; automatic recovery failed because no peer supplied a snapshot (${reason}): ${remedy}`,
+    (terms) => `${messageIn(terms, cause)}; automatic recovery failed because no peer supplied a snapshot (${reason}): ${remedy(terms)}`,
     {
       cause,
     },

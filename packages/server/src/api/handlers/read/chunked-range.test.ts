@@ -50,7 +50,7 @@ test('a chunked range returns the same response as a buffered one', async (t) =>
   for (const fields of requests) assert.deepEqual(await small.list(fields), await large.list(fields), JSON.stringify(fields));
   assert.equal((await small.list()).kvs.length, KEYS);
 
-  const tooLarge = { code: 'resource-exhausted', message: /this member's --memory-limit.*request less data/ };
+  const tooLarge = { code: 'resource-exhausted', message: /the member's memory limit.*request less data/ };
   await assert.rejects(small.list({ sortOrder: DESCEND }), tooLarge);
   const whole = await large.list();
   assert.deepEqual(await large.list({ sortOrder: DESCEND }), { ...whole, kvs: whole.kvs.toReversed() });
