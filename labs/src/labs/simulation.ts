@@ -76,7 +76,13 @@ out. Runs are expensive: for 1,000 items of which three are needed, you may call
     bug: {
       file: 'packages/raft/src/leader.ts',
       function: 'Leader.#maybeCommit',
-      edits: [['? log.stableIndex :', '? log.lastIndex :']],
+      edits: [
+        ['? log.stableIndex :', '? log.lastIndex :'],
+        [
+          'writes its own copy while it replicates, so that copy counts only once it is on disk.',
+          'is a voter too, but is not among the followers.',
+        ],
+      ],
       elsewhere: [
         ['of the current term that is durable on a quorum. */', 'of the current term that a quorum has. */'],
         [", so the log's stable index serves as its own * match index.", '.'],

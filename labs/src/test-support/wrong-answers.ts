@@ -65,7 +65,7 @@ const WRONG_ANSWERS: Readonly<Record<string, Readonly<Record<string, Mistake>>>>
     ],
   },
   quorum: { 'takes the upper median': ['majorityValue', 'majority(values.length) - 1', '(values.length - 1) >> 1'] },
-  'commit-rule': { 'commits an entry of an earlier term': ['Leader.#maybeCommit', '|| log.termAt(quorumIndex) !== term', ''] },
+  'commit-rule': { 'commits an entry of an earlier term': ['Leader.#maybeCommit', 'if (log.termAt(quorumIndex) !== term) return;', ''] },
   'read-index': { 'lets an old acknowledgment win': ['ReadIndexQueue.recordAck', 'if (round > (this.#ackedRound.get(from) ?? 0))', ''] },
   'wrong-commit': {
     'commits whatever the follower has': ['Leader.#broadcastHeartbeat', 'match < log.commit ? match : log.commit', 'match'],

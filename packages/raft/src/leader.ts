@@ -372,9 +372,22 @@ export class Leader {
   #maybeCommit(): void {
     const { log, term } = this.#member;
     assert(log.lastTerm === term, "leader 1: the log must end in the leader's term");
-    const matchOf = (id: MemberId): number => (id === this.leader ? log.stableIndex : (this.#followers.get(id)?.match ?? 0));
+    const matchOf = (id: MemberId): number => {
+      // The leader writes its own copy while it replicates, so that copy counts only once it is on disk.
+      return id === this.leader ? log.stableIndex : (this.#followers.get(id)?.match ?? 0);
+    };
+
+    // Any two quorums overlap, so every later election includes a voter that has the log up to here.
     const quorumIndex = quorumValue(this.#member.configuration, matchOf) as LogIndex;
-    if (quorumIndex <= log.commit || log.termAt(quorumIndex) !== term) return;
+
+    // The commit index never moves back, although a new leader knows nothing of its followers' logs at first.
+    if (quorumIndex <= log.commit) return;
+
+    // An entry of an earlier term can still be overwritten by a candidate whose last entry is newer (Raft figure 8). It is
+    // committed later, along with the first entry of this term.
+    if (log.termAt(quorumIndex) !== term) return;
+
+    // A commit also makes room for more proposals, and may allow the next step of a change of membership.
     this.#member.commitTo(quorumIndex);
     this.#uncommitted.release(quorumIndex);
     this.#maybeLeaveJoint();

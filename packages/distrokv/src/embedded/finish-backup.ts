@@ -1,30 +1,42 @@
-// Brings the backup of an embedded member up to date before the member stops, or before its process exits without `close`.
+// Brings the backup of an embedded member up to date when the application is done with its store.
+//
+// A backup lags a little behind the writes, and an application can end in two ways. If it closes the store, the owner of
+// the member calls the function that is returned here. If its event loop just runs empty, Node emits `beforeExit`.
 import type { Env } from '@distrokv/env';
 import type { BackupSettings, OwnServer } from '@distrokv/server';
 import { offProcess, onProcess } from './process-events.ts';
 
 /**
- * It can take long, so the member still serves its other clients meanwhile. Only a graceful stop then ships what those have
- * written, and reports whether the backup is complete.
+ * Waits up to `withinMs` until the backup has every write so far. Call it before stopping the member: it can take long, and
+ * other clients are still served meanwhile. The stop then ships what they have written, and reports a backup that is incomplete.
  */
 export type FinishBackup = (withinMs?: number) => Promise<void>;
 
 export function backupFinisher(env: Env, server: OwnServer, { onFailure }: BackupSettings): FinishBackup {
-  let isStopping = false;
-  const finishAtExit = async (): Promise<void> => {
+  let isClosing = false;
+
+  async function finishAtExit(): Promise<void> {
+    // A store's timers and sockets do not keep the process alive, so it could exit in the middle of an upload.
     env.stay?.begin();
-    const message = await server.completeBackup(Infinity);
-    if (message !== undefined && !isStopping) onFailure?.({ message, error: new Error(message), isAtStop: true });
+    const shortfall = await server.completeBackup(Infinity);
+
+    // No stop follows that would report it, unless the application has begun to close the store meanwhile.
+    if (shortfall !== undefined && !isClosing) onFailure?.({ message: shortfall, error: new Error(shortfall), isAtStop: true });
     env.stay?.end();
-  };
-  const beforeExit = (): void => {
-    offProcess('beforeExit', beforeExit);
+  }
+
+  function onBeforeExit(): void {
+    // Node emits the event again after the work that it starts, so a listener that stayed would never let the process end.
+    offProcess('beforeExit', onBeforeExit);
     void finishAtExit();
-  };
-  onProcess('beforeExit', beforeExit);
-  return async (withinMs = Infinity) => {
-    isStopping = true;
-    offProcess('beforeExit', beforeExit);
+  }
+
+  async function finishAtClose(withinMs = Infinity): Promise<void> {
+    isClosing = true;
+    offProcess('beforeExit', onBeforeExit);
     await server.completeBackup(withinMs);
-  };
+  }
+
+  onProcess('beforeExit', onBeforeExit);
+  return finishAtClose;
 }
