@@ -56,7 +56,7 @@ const unknownBytesMessage = 'is not valid UTF-8, and its raw bytes are not avail
 
 /** Returns whether `text` is ordinary Unicode text, without escaped bytes. */
 export function isWellFormed(text: string): boolean {
-  return !/\p{Surrogate}/u.test(text);
+  return (text as string & { isWellFormed(): boolean }).isWellFormed();
 }
 
 /**

@@ -220,9 +220,11 @@ export async function hasKeysService(client: Client): Promise<boolean> {
 function possibleNames(request: Partial<keyspb.WriteRequest>): readonly Uint8Array[] {
   const names = new Map<string, Uint8Array>();
   return bypassedByWrite(request, (bytes, start, end) => {
-    const name = bytes.subarray(start, end);
-    if (!names.has(hex(name))) names.set(hex(name), name);
-    return names.get(hex(name));
+    // A view of a short array costs more than a copy.
+    const name = bytes.slice(start, end);
+    const id = hex(name);
+    if (!names.has(id)) names.set(id, name);
+    return names.get(id);
   });
 }
 

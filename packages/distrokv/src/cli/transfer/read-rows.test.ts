@@ -92,7 +92,7 @@ test('import reports a bad row with the number of its line', async () => {
     [`${good}{"key":"a","value":"b"\n${good}`, 2, /object that starts here is not closed/],
     [`[\n${good}`, 3, /array is not closed/],
     [`${good}\n{"key":"a" "value":"b"}`, 3, /not valid JSON/],
-    [`${good.replace('\n', '\r\n').repeat(5000)}{"key":""}\n`, 5001, /key is empty/],
+    [`${good.replace('\n', '\r\n').repeat(20_000)}{"key":""}\n`, 20_001, /key is empty/],
     [`${good.replace(',', ',\r')}${good.replace('\n', '\r\r\n')}{"key":""}\n`, 5, /key is empty/],
     [`${good.trim()}${good}{"key":""}\n{"key" ""}\n`, 2, /key is empty/],
     [`${good}{"key":"a","value":42}`, 2, /value must be a string/],
@@ -112,7 +112,7 @@ test('import reports a bad row with the number of its line', async () => {
     ['key,value\na,b\nc,"d\ne,f\n', 3, /quote in this row/],
     ['key,key_base64,value_base64\na,,', 2, /field value is missing/],
     ['name,text\na,b', 1, /columns key and value/],
-    [Buffer.from(`${good.repeat(5000)}{"key":"é","value":""}`, 'latin1'), 5001, /--encoding windows-1252/],
+    [Buffer.from(`${good.repeat(20_000)}{"key":"é","value":""}`, 'latin1'), 20_001, /--encoding windows-1252/],
     ['PK\x03\x04', 1, /CSV UTF-8/],
   ];
   for (const [contents, line, message] of cases) await assert.rejects(read(contents), { line, message });

@@ -5,6 +5,7 @@ import { TextDecoder } from 'node:util';
 import { textFileEncoding } from '@distrokv/base';
 import { LineError } from './row.ts';
 
+const CHUNK_BYTES = 256 << 10;
 /** The first bytes of formats that people mistake for an export. */
 const OTHER_FORMATS: readonly (readonly [magic: string, advice: string])[] = [
   ['PK\x03\x04', 'this is a workbook or a ZIP archive: save the sheet as "CSV UTF-8", or unpack the archive'],
@@ -29,7 +30,7 @@ export async function* readText(path: string, encoding: string, onRead: (bytes: 
       throw new LineError(line + countLines(lossy.split('\uFFFD', 1).join('')), `the text is not valid ${encoding}: ${advice}`);
     }
   };
-  for await (const chunk of createReadStream(path) as AsyncIterable<Buffer>) {
+  for await (const chunk of createReadStream(path, { highWaterMark: CHUNK_BYTES }) as AsyncIterable<Buffer>) {
     const text = decode(chunk);
     line += countLines(text);
     onRead((bytes += chunk.length));
