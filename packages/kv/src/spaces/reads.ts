@@ -17,6 +17,8 @@ const NO_OPTIONS: ReadOptions = {};
 export const MAX_TXN_OPS = 128;
 /** Bounds the lookups that `getMany` makes without letting the event loop turn. */
 const MAX_PEEKED_KEYS = 1000;
+/** One `getMany` in so many makes a request. On a shared store that lets timers and guests run, so a loop that polls can end. */
+const CALLS_PER_REQUEST = 64;
 
 /**
  * This is deliberately not an async function. An already resolved promise costs half as much, which is a large share of
@@ -42,7 +44,8 @@ export async function getMany<V, K>(ns: Namespace<V, K>, keys: Iterable<K>, opti
   const { at } = checkOptions('getMany', options, READ_OPTIONS);
   if (typeof keys === 'string') throw new TypeError('getMany: expected an array of keys, got a string');
   const wanted = Array.from(keys);
-  const peeked = at === undefined && wanted.length <= MAX_PEEKED_KEYS ? peekAll(ns, wanted, options) : undefined;
+  const mayPeek = at === undefined && wanted.length <= MAX_PEEKED_KEYS && ++ns.session.getManyCalls % CALLS_PER_REQUEST !== 0;
+  const peeked = mayPeek ? peekAll(ns, wanted, options) : undefined;
   if (peeked !== undefined) return peeked;
   const fullKeys = wanted.map((key) => ns.encodeKey(key));
   const pairs = await readKeys(ns.session, fullKeys, at === undefined ? 0 : checkRevision(at), options);

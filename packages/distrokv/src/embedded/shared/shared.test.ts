@@ -115,3 +115,14 @@ test('a store whose directory was removed reports that it has stopped, whether o
   };
   await Promise.all([check(false), check(true)]);
 });
+
+test("the owner's loop that polls with getMany lets a timer run", { timeout }, async () => {
+  await using kv = await open(join(root, 'polled'), shared);
+  await kv.set('flag', '');
+  const timer = { hasRun: false };
+  setImmediate(() => (timer.hasRun = true));
+  for (let calls = 0; !timer.hasRun; calls++) {
+    assert.ok(calls < 1000, 'the event loop has not turned');
+    await kv.getMany(['flag']);
+  }
+});
