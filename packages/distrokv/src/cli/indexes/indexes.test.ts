@@ -160,31 +160,40 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
     assert.ok((await copy.entry('expiring')).expires !== undefined);
   });
 
-  test('a mirror that follows a first migration stops if the destination has records of its own', async () => {
+  test('a mirror stops at a migration unless the destination has the same records', async () => {
     const endpoint = remote?.endpoint ?? '';
     await using target = await connect(endpoint, { requestTimeout: '50s' });
     const [users, copy] = [usersIn(kv, 'later/users/'), usersIn(target, 'later/users/')];
     const [plain, plainCopy] = [kv.space('later/users/', json<User>()), target.space('later/users/', json<User>())];
-    await plain.setMany(['a', 'c', 'e'].map((id) => [id, user(`${id}@`)]));
+    await plain.setMany(['a', 'c', 'e', 'gone'].map((id) => [id, user(`${id}@`)]));
     await plainCopy.set('d', user('a@'));
     const first = start(['make-mirror', endpoint, '--prefix', 'later/']);
-    await waitUntil(async () => (await plainCopy.count()) === 4);
+    await waitUntil(async () => (await plainCopy.count()) === 5);
     await users.migrate();
-    await users.set('c', user('changed@'));
     assert.equal(await first.code, 1);
-    const [, revision] = /own record "later\/users\/d".* resume with --rev (\d+)/.exec(first.host.err) ?? assert.fail(first.host.err);
+    const [, revision] =
+      /resume with --rev (\d+)[^]* differs from it at "later\/users\/d"/.exec(first.host.err) ?? assert.fail(first.host.err);
     assert.equal(await target.get('later/users.index/state'), undefined);
 
+    // The source moves on meanwhile, which explains some differences.
+    await users.set('c', user('changed@'));
+    await users.delete('gone');
+    await users.set('new', user('new@'));
     const resume = ['make-mirror', endpoint, '--prefix', 'later/', `--rev=${revision}`];
     await plainCopy.delete('d');
-    await plainCopy.set('c', user('edited@'));
-    await fails(resume, /own record "later\/users\/c"/);
-    await plainCopy.set('c', user('c@'));
+    await plainCopy.set('e', user('edited@'));
+    await fails(resume, /differs from it at "later\/users\/e"/);
+    await plainCopy.delete('e');
+    await fails(resume, /differs from it at "later\/users\/e"/);
+    await plainCopy.set('e', user('e@'));
     const { host, code } = start(resume);
-    await waitUntil(async () => host.err.includes('Error') || (await plainCopy.get('c'))?.email === 'changed@');
-    host.requestStop('enough');
-    assert.equal(await code, 0, host.err);
-    assert.deepEqual(await copy.verify(), { ...CLEAN, records: 3 });
+    await waitUntil(async () => host.err.includes('Error') || (await plainCopy.get('new')) !== undefined);
+    assert.deepEqual(await copy.verify(), { ...CLEAN, records: 4 });
+
+    await copy.set('own', user('own@'));
+    await indexed(plain, { version: 2, indexes: RANKED }).migrate();
+    assert.equal(await code, 1);
+    assert.match(host.err, /differs from it at "later\/users\/own"/);
   });
 
   test('after a rollback the previous build works unchanged, and the newer one can be deployed again', async () => {

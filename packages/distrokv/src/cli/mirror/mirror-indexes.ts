@@ -3,7 +3,7 @@
 // That holds only if the destination has no records of its own in the space. A full copy deletes nothing, so those of an
 // earlier run count as its own too. With `--rev`, the user states that the destination is a copy as of that revision.
 import { compareBytes, concatBytes, equalBytes, hex, quote, utf8 } from '@distrokv/base';
-import type { Client, etcdserverpb as pb } from '@distrokv/client';
+import { type Client, ClientError, type etcdserverpb as pb, isRefusal } from '@distrokv/client';
 import { definitionKeyOf, isGuarding, nameInDefinitionKey, recordsPrefixOf } from '@distrokv/proto';
 import { CommandError } from '../errors.ts';
 import { pairsWithPrefix } from './mirror-pages.ts';
@@ -44,13 +44,17 @@ export class MirroredIndexes {
 
   /**
    * Must be called before the definition that the source wrote at `revision` is copied, and after all earlier changes have been.
-   * Throws CommandError if the space gains indexes that would lack some of the destination's records.
+   * The definition may add or rebuild an index, so this throws CommandError unless both sides have the same records.
    */
   async noteDefined(name: Uint8Array, revision: number): Promise<void> {
-    const [definition] = (await this.#target.client.get(definitionKeyOf(name))).kvs;
-    const isIndexedCopy =
-      definition !== undefined && isGuarding(definition.value) && (this.phase === 'resumed' || this.#known.has(hex(name)));
-    if (!isIndexedCopy) await this.#checkIsCopy(name, revision);
+    const records = recordsPrefixOf(name);
+    const stop = (why: string, cause?: unknown): CommandError =>
+      new CommandError('failed', `the source has changed the indexes of ${quote(this.#atSource(records))}, but ${why}`, { cause });
+    const key = await this.#firstDifference(records, revision).catch((error: unknown) => {
+      if (!(error instanceof ClientError && error.status === 'permission-denied')) throw error;
+      throw stop(`the records cannot be compared: give the destination's user read access to ${quote(records)}`, error);
+    });
+    if (key !== undefined) throw stop(`the destination differs from it at ${quote(key)}: make its records equal to the source's`);
     this.#known.add(hex(name));
   }
 
@@ -75,19 +79,35 @@ export class MirroredIndexes {
     );
   }
 
-  /** Checks that each of the destination's records is one that the source had just then. */
-  async #checkIsCopy(name: Uint8Array, revision: number): Promise<void> {
-    const records = recordsPrefixOf(name);
-    const originals = pairsWithPrefix(this.#atSource(records), (key, page) => this.#source.client.get(key, { ...page, revision }));
-    for await (const record of pairsWithPrefix(records, (key, page) => this.#target.client.get(key, page))) {
-      const key = this.#atSource(record.key);
-      let original = (await originals.next()).value;
-      while (original && compareBytes(original.key, key) < 0) original = (await originals.next()).value;
-      if (original && equalBytes(original.key, key) && equalBytes(original.value, record.value)) continue;
-      throw new CommandError(
-        'failed',
-        `the source has given ${quote(this.#atSource(records))} indexes, which would not match the destination's own record ${quote(record.key)}: delete the destination's own records there, give any others the source's values, and resume with --rev ${revision}`,
-      );
+  /**
+   * Returns a key of the destination whose record would differ from the source's even after the changes that follow `revision`.
+   * It reads the latest state of the source, whose history may have been compacted.
+   */
+  async #firstDifference(records: Uint8Array, revision: number): Promise<Uint8Array | undefined> {
+    const originals = pairsWithPrefix(this.#atSource(records), (key, page) => this.#source.client.get(key, page));
+    const copies = pairsWithPrefix(records, (key, page) => this.#target.client.get(key, page));
+    let [original, copy] = [(await originals.next()).value, (await copies.next()).value];
+    while (original || copy) {
+      const order = !original ? 1 : !copy ? -1 : compareBytes(original.key, this.#atSource(copy.key));
+      if (copy && order > 0 && !(await this.#wasAtSource(copy.key, revision))) return copy.key;
+      if (original && order <= 0) {
+        const isEqual = copy && order === 0 && equalBytes(original.value, copy.value);
+        if (!isEqual && original.modRevision < revision)
+          return concatBytes([records, original.key.subarray(this.#atSource(records).length)]);
+        original = (await originals.next()).value;
+      }
+      if (order >= 0) copy = (await copies.next()).value;
+    }
+    return undefined;
+  }
+
+  /** If so, its deletion is still to be copied. After a compaction nothing shows that, and the operator may as well delete the key. */
+  async #wasAtSource(key: Uint8Array, revision: number): Promise<boolean> {
+    try {
+      return (await this.#source.client.get(this.#atSource(key), { revision, countOnly: true })).count > 0;
+    } catch (error) {
+      if (isRefusal(error, 'compacted')) return false;
+      throw error;
     }
   }
 

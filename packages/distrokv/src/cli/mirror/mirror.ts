@@ -72,8 +72,8 @@ export async function runMirror(host: Host, globals: Globals, destination: strin
     if (!signal.aborted) throw error;
   } finally {
     clearInterval(report);
+    if (mirror.revision > 0) host.stderr.write(`Mirrored up to revision ${mirror.revision}: resume with --rev ${mirror.revision + 1}.\n`);
   }
-  if (mirror.revision > 0) host.stderr.write(`Mirrored up to revision ${mirror.revision}: resume with --rev ${mirror.revision + 1}.\n`);
 }
 
 /**
@@ -177,8 +177,10 @@ export class Mirror {
     const { indexes, writer } = this.#route;
     const changes = events.map((event) => this.#changeOf(event));
     for (const name of indexes?.namesDefinedBy(changes) ?? []) {
+      const revision = events[0]?.kv?.modRevision ?? 0;
       await writer.flush();
-      await this.retry(async () => indexes?.noteDefined(name, events[0]?.kv?.modRevision ?? 0));
+      this.revision = revision - 1;
+      await this.retry(async () => indexes?.noteDefined(name, revision));
     }
     await writer.add(changes);
   }

@@ -70,6 +70,6 @@ function isBefore(a: Place, b: Place): boolean {
 function movedOn(queue: string, group: string): CommandError {
   return new CommandError(
     'failed',
-    `the group ${quote(utf8(group))} of the queue ${quote(utf8(queue))} has moved on since this copy was made, so its jobs would run out of order: wait until that group is empty, or stop the workers and delete the prefix ${quote(utf8(`${queue}/`))}; nothing was written`,
+    `the group ${quote(utf8(group))} of the queue ${quote(utf8(queue))} has moved on since this copy was made, so its jobs would run out of order: wait until that group is empty, or stop the workers and discard all jobs of the queue by deleting the prefix ${quote(utf8(`${queue}/`))}; nothing was written`,
   );
 }
