@@ -1,6 +1,6 @@
 // `export` and `import`, between a real server and an embedded store.
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { type Store, bytes, connect, createClient, open, text } from '../../index.ts';
@@ -85,6 +85,13 @@ describe('export and import', () => {
     await using _worker = queue.work((_, job) => job.sleep('nap', '30d'));
     await waitUntil(async () => (await queue.get('first'))?.waitingFor !== undefined);
     assert.match((await run(['import', '-'], before.out)).err, /the group "ada" of the queue "asleep" has moved on/);
+  });
+
+  test('UTF-16 without a byte order mark is refused with the flag that reads it', { timeout }, async () => {
+    const file = join(directory, 'unmarked.csv');
+    writeFileSync(file, 'key,value\nunmarked,1\n', 'utf16le');
+    assert.match((await run(['import', file])).err, /line 1: .* pass --encoding utf-16le /);
+    assert.equal((await run(['import', file, '--encoding', 'utf-16le'])).out, 'Imported 1 key\n');
   });
 
   test('a bad or oversized line stops an import before anything is written', { timeout }, async () => {

@@ -144,8 +144,11 @@ test('a missing or unsuitable key is reported in a one-line error', async () => 
   const assertRejected = async (config: Partial<JwtConfig>, message: RegExp): Promise<void> => {
     await assert.rejects(loadJwtTokens(env, { signMethod: 'ES256', ttlMs: TTL_MS, ...config }), { code: 'invalid-config', message });
   };
-  await assertRejected({ privateKeyFile: other }, /^auth-token: Invalid public key provided for algorithms ES256\.$/);
-  await assertRejected({ publicKeyFile }, /^auth-token: Invalid public key provided for algorithms ES256\.$/);
+  await assertRejected(
+    { privateKeyFile: other },
+    /^auth-token: ES256 requires a key of type prime256v1, but the key file has type secp384r1$/,
+  );
+  await assertRejected({ publicKeyFile }, /^auth-token: ES256 requires a key of type prime256v1, but the key file has type rsa$/);
   await assertRejected({ signMethod: 'RS256' }, /^auth-token: RS256 requires a key: set priv-key=/);
   await assertRejected({ signMethod: 'HS256', publicKeyFile }, /^auth-token: HS256 requires a secret/);
   await assertRejected({ privateKeyFile: '/none' }, /^auth-token: .*\/none/);
