@@ -56,7 +56,7 @@ async function program(): Promise<File[]> {
     cwd: ROOT,
     input: ENTRIES.map((name) => join(ROOT, `labs/dist/${name}.js`)),
     platform: 'node',
-    external: [/^rolldown\b/, WITHHELD],
+    external: [/^rolldown\b/, /^@exodus\//, WITHHELD],
     plugins: [{ name: 'replacements', load: (id) => replacements.get(id) }],
     write: false,
     output: { preserveModules: true, preserveModulesRoot: ROOT, minifyInternalExports: false },
@@ -66,8 +66,10 @@ async function program(): Promise<File[]> {
 
 function manifest(): string {
   const { version } = JSON.parse(readSource('package.json')) as { version: string };
-  const { dependencies: tools } = JSON.parse(readSource('scripts/package.json')) as { dependencies: Record<string, string> };
-  const dependencies = { '@types/node': tools['@types/node'], rolldown: tools['rolldown'] };
+  const dependenciesOf = (folder: string): Record<string, string> =>
+    (JSON.parse(readSource(`${folder}/package.json`)) as { dependencies: Record<string, string> }).dependencies;
+  const tools = dependenciesOf('scripts');
+  const dependencies = { ...dependenciesOf('packages/base'), '@types/node': tools['@types/node'], rolldown: tools['rolldown'] };
   const scripts = { lab: 'node labs/dist/runner/main.js' };
   return `${JSON.stringify({ name: 'distrokv-handout', version, private: true, type: 'module', scripts, dependencies }, undefined, 2)}\n`;
 }

@@ -41,8 +41,11 @@ test('a handout has no solution, and its checks run without the checkout', (t) =
   }
 
   // This stands for `npm install`, which needs a registry.
-  mkdirSync(join(directory, 'node_modules'));
-  symlinkSync(join(ROOT, 'node_modules/rolldown'), join(directory, 'node_modules/rolldown'), 'junction');
+  const { dependencies } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as { dependencies: object };
+  for (const name of Object.keys(dependencies)) {
+    mkdirSync(dirname(join(directory, 'node_modules', name)), { recursive: true });
+    symlinkSync(join(ROOT, 'node_modules', name), join(directory, 'node_modules', name), 'junction');
+  }
   const student = (...args: string[]): string => {
     const env = { ...process.env, DISTROKV_LAB_DIR: undefined };
     const { stdout, stderr } = spawnSync(process.execPath, ['labs/dist/runner/main.js', ...args], {
