@@ -193,7 +193,18 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
     await copy.set('own', user('own@'));
     await indexed(plain, { version: 2, indexes: RANKED }).migrate();
     assert.equal(await code, 1);
-    assert.match(host.err, /differs from it at "later\/users\/own"/);
+    const [, next] = /resume with --rev (\d+)[^]* differs from it at "later\/users\/own"/.exec(host.err) ?? assert.fail(host.err);
+
+    // The flag deletes the destination's entries, so equal records are not enough.
+    const resumeAgain = ['make-mirror', endpoint, '--prefix', 'later/', `--rev=${next}`];
+    await run(['del', 'later/users/own', FLAG, '--endpoints', endpoint]);
+    await fails(resumeAgain, /differs from it at "later\/users\.index\/by\//);
+    await copy.migrate();
+    await run(['del', 'later/users/new', FLAG]);
+    const last = start(resumeAgain);
+    await waitUntil(async () => last.host.err.includes('Error') || (await plainCopy.get('new')) === undefined);
+    last.host.requestStop('enough');
+    assert.equal(await last.code, 0, last.host.err);
   });
 
   test('after a rollback the previous build works unchanged, and the newer one can be deployed again', async () => {

@@ -44,17 +44,20 @@ export class MirroredIndexes {
 
   /**
    * Must be called before the definition that the source wrote at `revision` is copied, and after all earlier changes have been.
-   * The definition may add or rebuild an index, so this throws CommandError unless both sides have the same records.
+   * The definition may add or rebuild an index, so this throws CommandError unless both sides have the same records and entries.
    */
   async noteDefined(name: Uint8Array, revision: number): Promise<void> {
     const records = recordsPrefixOf(name);
     const stop = (why: string, cause?: unknown): CommandError =>
       new CommandError('failed', `the source has changed the indexes of ${quote(this.#atSource(records))}, but ${why}`, { cause });
-    const key = await this.#firstDifference(records, revision).catch((error: unknown) => {
-      if (!(error instanceof ClientError && error.status === 'permission-denied')) throw error;
-      throw stop(`the records cannot be compared: give the destination's user read access to ${quote(records)}`, error);
-    });
-    if (key !== undefined) throw stop(`the destination differs from it at ${quote(key)}: make its records equal to the source's`);
+    for (const prefix of [records, concatBytes([name, utf8('.index/by/')])]) {
+      const key = await this.#firstDifference(prefix, revision).catch((error: unknown) => {
+        if (!(error instanceof ClientError && error.status === 'permission-denied')) throw error;
+        throw stop(`the two sides cannot be compared: give the destination's user read access to ${quote(prefix)}`, error);
+      });
+      const advice = "make its records equal to the source's, and if that takes --invalidate-indexes, run the application's migrate there";
+      if (key !== undefined) throw stop(`the destination differs from it at ${quote(key)}: ${advice}`);
+    }
     this.#known.add(hex(name));
   }
 
@@ -80,20 +83,22 @@ export class MirroredIndexes {
   }
 
   /**
-   * Returns a key of the destination whose record would differ from the source's even after the changes that follow `revision`.
-   * It reads the latest state of the source, whose history may have been compacted.
+   * Returns a key of the destination that would differ from the source's even after the changes from `revision` on. It reads the
+   * latest state of the source, whose history may have been compacted.
    */
-  async #firstDifference(records: Uint8Array, revision: number): Promise<Uint8Array | undefined> {
-    const originals = pairsWithPrefix(this.#atSource(records), (key, page) => this.#source.client.get(key, page));
-    const copies = pairsWithPrefix(records, (key, page) => this.#target.client.get(key, page));
+  async #firstDifference(prefix: Uint8Array, revision: number): Promise<Uint8Array | undefined> {
+    const sourcePrefix = this.#atSource(prefix);
+    const originals = pairsWithPrefix(sourcePrefix, (key, page) => this.#source.client.get(key, page));
+    const copies = pairsWithPrefix(prefix, (key, page) => this.#target.client.get(key, page));
+    const existed = this.#existenceAt(sourcePrefix, revision - 1);
     let [original, copy] = [(await originals.next()).value, (await copies.next()).value];
     while (original || copy) {
       const order = !original ? 1 : !copy ? -1 : compareBytes(original.key, this.#atSource(copy.key));
-      if (copy && order > 0 && !(await this.#wasAtSource(copy.key, revision))) return copy.key;
+      // If the source had the key, its deletion is still to be copied.
+      if (copy && order > 0 && !(await existed(this.#atSource(copy.key)))) return copy.key;
       if (original && order <= 0) {
         const isEqual = copy && order === 0 && equalBytes(original.value, copy.value);
-        if (!isEqual && original.modRevision < revision)
-          return concatBytes([records, original.key.subarray(this.#atSource(records).length)]);
+        if (!isEqual && original.modRevision < revision) return concatBytes([prefix, original.key.subarray(sourcePrefix.length)]);
         original = (await originals.next()).value;
       }
       if (order >= 0) copy = (await copies.next()).value;
@@ -101,14 +106,19 @@ export class MirroredIndexes {
     return undefined;
   }
 
-  /** If so, its deletion is still to be copied. After a compaction nothing shows that, and the operator may as well delete the key. */
-  async #wasAtSource(key: Uint8Array, revision: number): Promise<boolean> {
-    try {
-      return (await this.#source.client.get(this.#atSource(key), { revision, countOnly: true })).count > 0;
-    } catch (error) {
-      if (isRefusal(error, 'compacted')) return false;
-      throw error;
-    }
+  /** Returns a test of whether the source had a key at `revision`, for ascending keys. It is false if that has been compacted. */
+  #existenceAt(prefix: Uint8Array, revision: number): (key: Uint8Array) => Promise<boolean> {
+    const pairs = pairsWithPrefix(prefix, (key, page) => this.#source.client.get(key, { ...page, revision, keysOnly: true }));
+    return async (key) => {
+      try {
+        let pair = (await pairs.next()).value;
+        while (pair && compareBytes(pair.key, key) < 0) pair = (await pairs.next()).value;
+        return !!pair && equalBytes(pair.key, key);
+      } catch (error) {
+        if (isRefusal(error, 'compacted')) return false;
+        throw error;
+      }
+    };
   }
 
   #definedBy({ key, value }: Change): Uint8Array | undefined {
