@@ -4,7 +4,8 @@
 // If a release adds a stored format, write and check it in sample.ts. Keep every key under `app/`, which the user `app` may access,
 // and import nothing but `distrokv` and Node's modules.
 import assert from 'node:assert/strict';
-import { type Store, indexed, json, text } from 'distrokv';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { PermanentError, type Store, type Worker, indexed, json, text } from 'distrokv';
 
 const FAR = new Date('2100-01-01T00:00:00Z');
 const RECORDS = 200;
@@ -19,7 +20,40 @@ const usersOf = (kv: Store) =>
     indexes: { email: { key: (user: { email: string }) => user.email, unique: true } },
   });
 
+const ordersOf = (kv: Store) => kv.queue('app/orders', text, { steps: true, messages: { approval: text } });
+
+/** Each order stops at another point. Its result shows which release has run each of its steps. */
+function workOnOrders(kv: Store, release: 'old' | 'new', signal: AbortSignal): Worker {
+  return ordersOf(kv).work(
+    async (order, job) => {
+      const charged = await job.step('charge', () => release);
+      if (order === 'sleeps') await job.sleep('rest', FAR);
+      const approval = order === 'waits' ? await job.receive('approval', { timeout: '36500d' }) : 'none';
+      await job.transaction('issue', async (tx) => {
+        if (release === 'old') throw new PermanentError('sold out');
+        tx.set(`app/issued/${order}`, `${charged} ${approval}`);
+      });
+    },
+    { signal, onFailure() {} },
+  );
+}
+
+async function writeOrders(kv: Store): Promise<void> {
+  const [orders, stop] = [ordersOf(kv), new AbortController()];
+  for (const id of ['sleeps', 'waits', 'dies']) await orders.send(id, { id });
+  const worker = workOnOrders(kv, 'old', stop.signal);
+  await orders.wait('dies');
+  for (const id of ['sleeps', 'waits']) while ((await orders.get(id))?.waitingFor === undefined) await sleep(10);
+  stop.abort();
+  await worker.ended;
+}
+
 export async function writeContents(kv: Store): Promise<void> {
+  // A purge leaves marks in the manifest and in the Raft log.
+  await kv.set('app/erased', 'value');
+  await kv.delete('app/erased');
+  await kv.purge();
+
   for (const word of ['old', 'new']) await kv.set('app/large', large(word));
   await kv.set('app/deleted', 'value');
   await kv.delete('app/deleted');
@@ -40,6 +74,8 @@ export async function writeContents(kv: Store): Promise<void> {
   // The generated IDs of grouped jobs sort by time.
   const steps = kv.queue('app/steps', text);
   for (const step of EVENTS) await steps.send(step, { group: GROUP });
+
+  await writeOrders(kv);
 }
 
 export async function checkContents(kv: Store): Promise<void> {
@@ -48,6 +84,21 @@ export async function checkContents(kv: Store): Promise<void> {
   await checkQueue(kv);
   await checkGroup(kv);
   await checkGeneratedIds(kv);
+  await checkOrders(kv);
+}
+
+async function checkOrders(kv: Store): Promise<void> {
+  const [orders, stop] = [ordersOf(kv), new AbortController()];
+  const worker = workOnOrders(kv, 'new', stop.signal);
+  assert.equal((await orders.wait('dies'))?.error?.message, 'step "issue" failed: sold out');
+  await orders.retry('dies');
+  await orders.runNow('sleeps');
+  await orders.notify('waits', 'approval', 'granted');
+  const issued = [];
+  for (const id of ['sleeps', 'waits', 'dies']) issued.push(await orders.wait(id).then(() => kv.get(`app/issued/${id}`)));
+  stop.abort();
+  await worker.ended;
+  assert.deepEqual(issued, ['old none', 'old granted', 'old none']);
 }
 
 async function checkValues(kv: Store): Promise<void> {

@@ -17,7 +17,10 @@ export async function recordRelease(target: string): Promise<void> {
   const directory = temporaryDirectory();
   try {
     await writeEmbedded(path.join(directory, 'embedded'));
-    await withMember(directory, ['--data-dir', 'server', '--backup-to', 'backups'], (url) => fillMember(url, directory));
+    await restoreEmptyStore(directory);
+    fs.writeFileSync(path.join(directory, 'peer-secret'), 'the secret of the recorded member', { mode: 0o600 });
+    const flags = ['--data-dir', 'server', '--backup-to', 'backups', '--peer-secret-file', 'peer-secret'];
+    await withMember(directory, flags, (url) => fillMember(url, directory));
     const contents = ['embedded', 'server', 'backups', 'snapshot.db'];
     // The pipe takes tar's notice that it leaves out the sockets of the killed member's locks.
     execFileSync('tar', ['-czf', path.resolve(target, 'data.tar.gz'), ...contents], { cwd: directory, stdio: 'pipe' });
@@ -29,6 +32,15 @@ export async function recordRelease(target: string): Promise<void> {
 async function writeEmbedded(directory: string): Promise<void> {
   await using kv = await open(directory);
   await writeContents(kv);
+}
+
+/** A store that has been restored records the revisions that it has skipped. */
+async function restoreEmptyStore(cwd: string): Promise<void> {
+  {
+    await using kv = await open(path.join(cwd, 'empty'));
+    await kv.saveSnapshot(path.join(cwd, 'empty.db'));
+  }
+  await outputOf(new Distrokv('snapshot restore empty.db --name old --data-dir server'.split(' '), { cwd }));
 }
 
 /** The member ends with SIGKILL, so that opening its data directory exercises crash recovery. */
