@@ -40,6 +40,11 @@ const PHASES = {
 export const description = `Loads three members in scattered order. Gets and puts then arrive at a fixed rate during a listing, the death of the
 leader, the return of a follower that needs a Raft snapshot, and a history compaction. A wrong value or count ends the run.`;
 
+/** @param {Settings} settings */
+export const conditions = ({ rate, missedMb }) =>
+  `Three members are loaded with values that do not compress, and then serve ${formatNumber(rate)} gets and puts per second. ` +
+  `The follower has missed ${formatNumber(missedMb)} MB of writes when it returns.`;
+
 export const options = {
   gb: number('gigabytes of values', 4.6, { min: 0.0001 }),
   valueSize: integer('bytes per value', 1024),

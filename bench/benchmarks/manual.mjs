@@ -25,6 +25,8 @@ export const PARTS = {
   queue: ['--only', 'bullmq', '--scenarios', 'backlog,backlog-warm'],
   migration: [],
   large: [],
+  'large-cluster': [],
+  breadth: ['--rounds', '1'],
 };
 
 export const description = `Runs each benchmark that the manual shows with --save, and then "report". Commit the source first, and run nothing
