@@ -45,7 +45,7 @@ export { Store } from './store.ts';
 export { storeKeyspaces } from './storage/keyspaces.ts';
 export { type KeyRange, isEmptyRange, keyRange, latin1, overlaps } from './key-range.ts';
 export type { LeaseEnd, LeaseTick } from './leases/commands.ts';
-export { type ClockReadings, type Deadline, type Expiries, msUntil } from './leases/expiries.ts';
+export { type ClockReadings, type Deadline, type DueKeys, type Expiries, msUntil } from './leases/expiries.ts';
 export { LEASES_PER_TICK, LOST_EXPIRY_SECONDS, type Lease, type Leases, MAX_LEASE_TTL, MAX_TICK_MS, secondsLeft } from './leases/leases.ts';
 export { type LoadedState, StoreLoader, recordBytes } from './state/loader.ts';
 export { hasPut, revisionHeader } from './txn.ts';

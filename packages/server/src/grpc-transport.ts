@@ -61,6 +61,7 @@ function noPeerTransport({ onUnsent }: PeerOptions): PeerTransport {
     erase: reject,
     promote: reject,
     renew: reject,
+    wallMs: reject,
     listen: () => Promise.resolve(),
     close: () => Promise.resolve(),
   };

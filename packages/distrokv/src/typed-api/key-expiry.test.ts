@@ -63,6 +63,27 @@ class World {
     this.#cluster.machineNamed(name, SIZES).disk.fs.delayBy((kind) => (kind === 'sync' ? this.time.timers.sleep(delayMs) : undefined));
   }
 
+  /** Moves the wall clock of one member. */
+  setClockAhead(name: string, byMs: number): void {
+    this.#cluster.machineNamed(name, SIZES).clock.wallOffsetMs += byMs;
+  }
+
+  /** Starts a cluster, and returns a store for each member, beginning with the leader. */
+  async startCluster(names: readonly string[]): Promise<{ names: string[]; stores: Store[]; stop: () => Promise<unknown> }> {
+    const members = Object.fromEntries(names.map((name) => [name, `http://${name}:2380`]));
+    const running = new Map<string, OwnServer>();
+    for (const name of names) running.set(name, await this.start({ name, members }));
+    const servers = [...running.values()];
+    await this.until(Promise.all(servers.map(({ ready }) => ready)));
+    const statuses = await this.until(Promise.all(servers.map((each) => each.connect('member').unary(pb.Maintenance.methods.status, {}))));
+    const leader = statuses.findIndex(({ header, leader: id }) => header?.memberId === id);
+    const ordered = [...names.slice(leader), ...names.slice(0, leader)];
+    const stores = ordered.map((name) => this.storeOf(name, running));
+    const stop = (): Promise<unknown> =>
+      this.until(Promise.all([...stores.map((store) => store.close()), ...servers.map((each) => each.stop({ graceMs: 0 }))]));
+    return { names: ordered, stores, stop };
+  }
+
   /** Returns a store that calls only the member `name`, whenever that is running. */
   storeOf(name: string, running: ReadonlyMap<string, OwnServer>): Store {
     const env = this.env();
@@ -307,16 +328,8 @@ for (const names of [['a'], ['a', 'b', 'c']]) {
     `with a cluster size of ${names.length}, a mass expiry costs a call on its keys one sync per thousand, and others a few`,
     async () => {
       const [world, keys, syncMs] = [new World(), 20_000, 10];
-      const members = Object.fromEntries(names.map((name) => [name, `http://${name}:2380`]));
-      const running = new Map<string, OwnServer>();
-      for (const name of names) running.set(name, await world.start({ name, members }));
-      const servers = [...running.values()];
-      await world.until(Promise.all(servers.map(({ ready }) => ready)));
-      const stores = names.map((name) => world.storeOf(name, running));
-      const statuses = await world.until(
-        Promise.all(servers.map((each) => each.connect('member').unary(pb.Maintenance.methods.status, {}))),
-      );
-      const leader = stores[statuses.findIndex(({ header, leader: id }) => header?.memberId === id)] as Store;
+      const { stores, stop } = await world.startCluster(names);
+      const [leader] = stores as [Store];
       await setExpiring(world, leader, 'cache', keys, new Date(world.nowMs + DAY_MS));
       for (const name of names) world.slowDisk(syncMs, name);
       world.wallOffsetMs += 2 * DAY_MS;
@@ -342,23 +355,56 @@ for (const names of [['a'], ['a', 'b', 'c']]) {
           ...stores.map(others),
         ]),
       );
-      await world.until(Promise.all([...stores.map((store) => store.close()), ...servers.map((each) => each.stop({ graceMs: 0 }))]));
+      await stop();
     },
   );
 }
 
-test('reads do not wait for long if a stalled disk keeps an overdue key from being deleted', async () => {
+slowTest('a follower neither returns nor renews a key that the leader has not got to yet', async () => {
+  const world = new World();
+  const { names, stores, stop } = await world.startCluster(['a', 'b', 'c']);
+  const [leader, follower] = stores as [Store, Store];
+  for (const folder of ['cache', 'tokens'])
+    await setExpiring(world, leader, folder, folder === 'cache' ? 20_000 : 5, new Date(world.nowMs + DAY_MS));
+  for (const name of names) world.slowDisk(10, name);
+  world.wallOffsetMs += 2 * DAY_MS;
+  const startMs = world.nowMs;
+  const calls = [follower.get('tokens/0'), follower.touch('tokens/1', '1h'), follower.increment('tokens/2')];
+  assert.deepEqual(await world.until(Promise.all(calls)), [undefined, false, 1]);
+  assert.deepEqual(await world.until(follower.space('tokens/', text).keys().toArray()), ['2']);
+  assert.ok(world.nowMs - startMs < 150, `the calls waited ${world.nowMs - startMs} ms for the other keys`);
+  assert.equal(await world.until(follower.space('cache/', text).count()), 0);
+  await stop();
+});
+
+slowTest('a follower whose clock is ahead neither ends a TTL early nor holds up a call', async () => {
+  const world = new World();
+  const { names, stores, stop } = await world.startCluster(['a', 'b', 'c']);
+  const [leader, follower] = stores as [Store, Store];
+  await world.until(leader.set('key', 'x', { ttl: '1h' }));
+  world.setClockAhead(names[1] as string, DAY_MS);
+  for (let i = 0; i < 3; i++) {
+    const startMs = world.nowMs;
+    assert.deepEqual(await world.until(Promise.all([follower.get('key'), follower.count()])), ['x', 1]);
+    assert.ok(world.nowMs - startMs < 50);
+    await world.time.advance(1000);
+  }
+  await stop();
+});
+
+test('a read rejects if a stalled disk keeps an overdue key that it would see from being deleted', async () => {
   const world = new World();
   await world.run(async (kv) => {
     await world.until(kv.set('key', 'x', { ttl: '100ms' }));
+    await world.until(kv.set('other', 'x'));
     const resume = world.stallDisk();
     await world.time.advance(1000);
-    const count = kv.count();
-    await world.time.advance(5000);
-    assert.equal(await Promise.race([count, Promise.resolve('waiting')]), 1);
+    await assert.rejects(world.until(kv.get('key')), { retryable: true });
+    await assert.rejects(world.until(kv.count()), { retryable: true, message: /expired keys, which cannot be deleted now/ });
+    assert.equal(await world.until(kv.get('other')), 'x');
     resume();
     await world.time.advance(200);
-    assert.equal(await world.until(kv.count()), 0);
+    assert.equal(await world.until(kv.count()), 1);
   });
 });
 

@@ -13,7 +13,7 @@
 //   value that it starts from and is ignored if another tick came first, so no interval is counted twice.
 //   server/src/api/tasks/clock-driver.ts explains why no key expires early.
 //
-// The store never decides that a deadline has passed. The leader looks for due keys (`due`) and proposes their deletion
+// The store never decides that a deadline has passed. A member looks for due keys (`due`) and proposes their deletion
 // together with the deadlines that it saw, so a touch that wins the race keeps its key.
 //
 // Invariant: a key has a deadline here exactly if its latest record has the lease `KEY_EXPIRY_LEASE`.
@@ -191,13 +191,13 @@ export class Expiries {
   }
 
   /** Returns the next batch of keys whose deadline has passed. Only one call may be in progress at a time. */
-  *due({ wallMs, runningMs }: ClockReadings): Steps<DueKeys> {
-    const running = yield* this.#dueOn(this.#running, runningMs);
-    const wall = yield* this.#dueOn(this.#wall, wallMs);
+  *due({ wallMs, runningMs }: ClockReadings, limit: number = MAX_DUE_KEYS): Steps<DueKeys> {
+    const running = yield* this.#dueOn(this.#running, runningMs, limit);
+    const wall = yield* this.#dueOn(this.#wall, wallMs, limit);
     return { keys: running.keys.concat(wall.keys), isComplete: running.isComplete && wall.isComplete };
   }
 
-  *#dueOn(schedule: Schedule, nowMs: number): Steps<DueKeys> {
+  *#dueOn(schedule: Schedule, nowMs: number, limit: number): Steps<DueKeys> {
     const start = schedule.lowerBound;
     const end = indexKeyAfter(schedule, nowMs);
     if (schedule.size === 0 || start.compare(end) >= 0) return NONE_DUE;
@@ -205,7 +205,7 @@ export class Expiries {
     schedule.lowerBound = end;
     let nextStart = start;
     try {
-      const due = yield* this.#collect(start, end, MAX_DUE_KEYS, copyKey);
+      const due = yield* this.#collect(start, end, limit, copyKey);
       const [first] = due.keys;
       nextStart = first === undefined ? end : indexKey(first, first.key);
       return due;

@@ -94,6 +94,10 @@ export class DirectTransport {
       erase: (member, request) => this.#request(process, host.machineOf(member), (peer) => defined(peer.onErase, 'a member')(request)),
       promote: (leader, learner) => this.#request(process, host.machineOf(leader), (peer) => peer.onPromote(learner)),
       renew: (leader, request) => this.#request(process, host.machineOf(leader), (peer) => peer.onRenew(request)),
+      wallMs: (member) => {
+        const machine = host.machineOf(member);
+        return this.#request(process, machine, () => Promise.resolve(defined(machine, 'a machine').clock.wallMs()));
+      },
       close: async () => await surveys?.close({ graceMs: 0 }),
     };
   }

@@ -217,7 +217,7 @@ export class Chain {
     if (replica.outages.isLeaderless) throw replica.outages.streamError();
   }
 
-  /** Returns a promise if the leader is behind with deleting an expired key that the request could observe. */
+  /** Returns a promise if the request could observe an expired key that has not been deleted yet. */
   #expiryBarrier(endpoint: Endpoint, request: unknown, call: ServerCall): Promise<void> | undefined {
     const { expiry } = endpoint;
     if (expiry === 'none' || !this.#expiry.isBehind() || !this.#expiry.isBehind(expiry(request, undefined))) return undefined;

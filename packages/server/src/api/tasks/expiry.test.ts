@@ -16,6 +16,9 @@ const SLACK_MS = 2500;
 /** The lease clock pauses for one election timeout with each new leader, including the first. */
 const GRACE_MS = ELECTION_MS;
 
+/** These tests have no key with a TTL, for which a follower would read the leader's clock. */
+const SETTINGS = { logger: silentLogger, config: { electionMs: ELECTION_MS }, peers: { wallMs: () => assert.fail() } };
+
 class LeaseCluster {
   readonly replicas: Replicas;
   readonly clocks: Map<number, ExpiryTask> = new Map();
@@ -34,7 +37,7 @@ class LeaseCluster {
   async startMember(id: number): Promise<void> {
     await this.replicas.start(id);
     const { env, replica, store } = this.replicas.member(id);
-    const clock = new ExpiryTask({ env, replica, store, logger: silentLogger, config: { electionMs: ELECTION_MS } });
+    const clock = new ExpiryTask({ env, replica, store, ...SETTINGS });
     clock.start();
     this.clocks.set(id, clock);
   }
@@ -240,7 +243,7 @@ slowTest('expiry keeps up when 1,000 of many leases expire each second', async (
     await Promise.all(grants);
   }
   assert.equal(store.leases.size, count);
-  const clock = new ExpiryTask({ env, replica, store, logger: silentLogger, config: { electionMs: ELECTION_MS } });
+  const clock = new ExpiryTask({ env, replica, store, ...SETTINGS });
   clock.start();
   for (let second = 1; second <= 12; second++) await cluster.time.advance(1000);
   const left = store.leases.size;

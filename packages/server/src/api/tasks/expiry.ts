@@ -1,18 +1,23 @@
-// Expires leases and keys while this member is the leader. `mvcc/src/leases/` describes the replicated side.
+// Expires leases and keys. `mvcc/src/leases/` describes the replicated side.
 //
 // The store has two clocks that only log commands advance: the lease clock, whose ticks also expire the leases that are
 // due, and the running clock for the TTLs of keys. Due keys are swept ten times a second. That is not enough after a
 // start, after a stall of the process, or when very many keys are due at once. Requests therefore check `isBehind`, and
 // wait for `catchUp` rather than see a key long after its time.
 //
+// A follower's sweep only checks that the leader has kept up, and deletes only the keys that its own requests wait for. It
+// reads the leader's clock for that, so that its own can neither end a TTL early nor hold up its requests.
+//
 // One client's mass expiry must not delay the others. One small batch is in the log at a time, so writes pass between
 // batches. In a cluster, a rest follows each unless a request is waiting, so that slower followers keep up with applying
 // them. Besides the oldest due keys, a batch takes those that requests are waiting for, round-robin by flow, and those
 // that have become due since the previous batch.
 import { FairQueue } from '@distrokv/base';
-import { type ClockReadings, type KeyRange, MAX_TICK_MS, type Steps, latin1, msUntil } from '@distrokv/mvcc';
+import { type ClockReadings, type DueKeys, type KeyRange, MAX_TICK_MS, type Steps, latin1, msUntil } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';
 import { type Cancellable, runInSlices, schedulerOf } from '../../common/time-slices.ts';
+import { NotReady } from '../../consensus/replica/errors.ts';
+import type { ServiceContext } from '../handlers/context.ts';
 import { ClockDriver } from './clock-driver.ts';
 import { leaseDeadlines } from './lease-deadlines.ts';
 import { type Sweep, type SweepContext, Sweeper, isLeading } from './sweeper.ts';
@@ -28,6 +33,8 @@ const MIN_PERIOD_MS = 5;
 const TICK_PERIOD_MS = 250;
 /** A request waits if the latest complete sweep is older than this. */
 const MAX_SWEEP_AGE_MS = 400;
+/** A follower expects the leader to have deleted a key this long after its deadline. */
+const MAX_LEADER_DELAY_MS = 300;
 /** The only member of a cluster needs no such limit, so its TTLs are exact even if the process stalls. */
 const MAX_RUNNING_TICK_MS = 700;
 /** The rest between two batches lasts as long as the first of them took, up to this. */
@@ -51,8 +58,13 @@ interface Instant {
   readonly wallMs: number;
 }
 
+interface ExpiryContext extends SweepContext {
+  readonly config: { readonly electionMs: number };
+  readonly peers: Pick<ServiceContext['peers'], 'wallMs'>;
+}
+
 export class ExpiryTask {
-  readonly #context: SweepContext;
+  readonly #context: ExpiryContext;
   readonly #leaseClock: ClockDriver<{ readonly more: boolean }>;
   readonly #runningClock: ClockDriver<unknown>;
   readonly #sweepers: Readonly<Record<'leaseTicks' | 'leases' | 'keys', Sweeper>>;
@@ -60,7 +72,7 @@ export class ExpiryTask {
   #waitingRequests = 0;
   #swept: Instant = { monotonicMs: -Infinity, wallMs: -Infinity };
 
-  constructor(context: SweepContext & { readonly config: { readonly electionMs: number } }) {
+  constructor(context: ExpiryContext) {
     const { config, env, replica, store } = context;
     this.#context = context;
     this.#leaseClock = new ClockDriver(env.clock, {
@@ -119,9 +131,8 @@ export class ExpiryTask {
 
   /** Returns whether a request might see an overdue key in `ranges`, or in the whole store. */
   isBehind(ranges?: readonly KeyRange[]): boolean {
-    const { store, replica } = this.#context;
-    if (store.expiries.size === 0 || (replica.leader !== undefined && !isLeading(this.#context)) || this.#isSweptAt(this.#instant))
-      return false;
+    const { store } = this.#context;
+    if (store.expiries.size === 0 || this.#isSweptAt(this.#instant)) return false;
     if (ranges === undefined || ranges.length > MAX_LOOKUPS) return true;
     return ranges.some(({ single, from }) => {
       if (!single || store.expiries.prefetch(from) !== undefined) return true;
@@ -131,30 +142,31 @@ export class ExpiryTask {
   }
 
   /**
-   * Resolves when the keys in `ranges` that were overdue at the call are deleted, or if this member cannot delete them.
+   * Resolves when the keys in `ranges` that were overdue at the call are deleted, and rejects if they cannot be.
    * The caller must have passed the read barrier. The search for those keys runs in the time slices of `flow`.
    */
   catchUp(ranges: readonly KeyRange[], caller: Cancellable, flow: string): Promise<void> {
     const instant = this.#instant;
     const steps = this.#deleteOverdue(ranges, flow);
-    const isNeeded = (): boolean => isLeading(this.#context) && !this.#isSweptAt(instant);
+    const isNeeded = (): boolean => !this.#isSweptAt(instant);
     this.#waitingRequests++;
     const catchingUp = schedulerOf(this.#context.env).runAsync(runWhile(isNeeded, steps), caller, () => flow);
     return catchingUp.finally(() => this.#waitingRequests--);
   }
 
   *#deleteOverdue(ranges: readonly KeyRange[], flow: string): Steps<void> {
-    const { now } = this;
+    let { now } = this;
+    if (!isLeading(this.#context)) yield this.#readLeaderClocks().then((readings) => (now = readings));
     let count = 0;
     for (let range of ranges) {
       for (let isComplete = false; !isComplete;) {
-        if (count >= MAX_KEYS_PER_REQUEST) return void (yield* this.#sweepUntil(() => false));
+        if (count >= MAX_KEYS_PER_REQUEST) return yield* this.#sweepUntil(() => false);
         const due = yield* this.#context.store.expiries.dueIn(range, now, KEYS_OUT_OF_TURN);
         const last = due.keys.at(-1);
         if (last === undefined) break;
         const wanted: Wanted = { keys: due.keys, isDeleted: false };
         this.#wanted.push(flow, wanted);
-        if (!(yield* this.#sweepUntil(() => wanted.isDeleted))) return;
+        yield* this.#sweepUntil(() => wanted.isDeleted);
         count += due.keys.length;
         isComplete = due.isComplete || range.single;
         range = { ...range, from: Buffer.concat([last.key, Uint8Array.of(0)]) };
@@ -163,11 +175,26 @@ export class ExpiryTask {
     }
   }
 
-  /** Returns false if a batch fails or is stuck. */
-  *#sweepUntil(isDone: () => boolean): Steps<boolean> {
-    const batch = { hasSucceeded: true };
-    while (batch.hasSucceeded && !isDone()) yield this.#sweepers.keys.nextBatch().then((result) => (batch.hasSucceeded = result));
-    return batch.hasSucceeded;
+  /** Throws if a batch fails or is stuck. */
+  *#sweepUntil(isDone: () => boolean): Steps<void> {
+    while (!isDone()) yield this.#sweepers.keys.nextBatch().then((hasSucceeded) => hasSucceeded || cannotExpire());
+  }
+
+  /** The running clock is that of the last applied tick, which is never ahead of the leader's. */
+  async #readLeaderClocks(): Promise<ClockReadings> {
+    const { peers, replica, store } = this.#context;
+    const wallMs = await peers.wallMs(replica.leader ?? cannotExpire()).catch(cannotExpire);
+    return { wallMs, runningMs: store.expiries.runningMs };
+  }
+
+  /** Asks for the leader's time only if this member's own says that a key is overdue. */
+  async #hasLeaderKeptUp(): Promise<boolean> {
+    const { env, store } = this.#context;
+    const hasOverdue = async ({ wallMs, runningMs }: ClockReadings): Promise<boolean> => {
+      const earlier = { wallMs: wallMs - MAX_LEADER_DELAY_MS, runningMs: runningMs - MAX_LEADER_DELAY_MS };
+      return (await runInSlices(env, store.expiries.due(earlier, 1), undefined)).keys.length > 0;
+    };
+    return !(await hasOverdue(this.now)) || !(await hasOverdue(await this.#readLeaderClocks()));
   }
 
   #takeWanted(): Wanted[] {
@@ -213,25 +240,31 @@ export class ExpiryTask {
     const startMs = env.clock.monotonicMs();
     let previous: ClockReadings | undefined;
     const periodMs = (maxMs: number): number => Math.min(maxMs, (env.clock.monotonicMs() - startMs) / 4);
+    const dueOnLeader = async (): Promise<DueKeys> => {
+      const { now } = this;
+      const { keys: oldest, isComplete } = await runInSlices(env, store.expiries.due(now), undefined);
+      const newest = isComplete ? [] : await runInSlices(env, store.expiries.dueSince(previous ?? now, now, KEYS_OUT_OF_TURN), undefined);
+      previous = now;
+      return { keys: withoutRepeats(oldest, newest), isComplete };
+    };
     return {
       delayMs: () => (store.expiries.size === 0 ? Infinity : Math.max(MIN_PERIOD_MS, periodMs(SWEEP_PERIOD_MS))),
       wake: (isLeader) => {
         if (isLeader && this.#runningClock.elapsedMs > periodMs(TICK_PERIOD_MS))
           this.#runningClock.tick().catch((error: unknown) => logger.debug('failed to advance the running clock', { error }));
-        return isLeader;
+        return true;
       },
       batch: async () => {
-        const [instant, now] = [this.#instant, this.now];
-        const { keys: oldest, isComplete } = await runInSlices(env, store.expiries.due(now), undefined);
-        const newest = isComplete ? [] : await runInSlices(env, store.expiries.dueSince(previous ?? now, now, KEYS_OUT_OF_TURN), undefined);
-        previous = now;
+        const [instant, isLeader] = [this.#instant, isLeading(this.#context)];
+        const { keys: due, isComplete } = isLeader ? await dueOnLeader() : { keys: [], isComplete: await this.#hasLeaderKeptUp() };
         const wanted = this.#takeWanted();
         // An earlier batch may have deleted a wanted key, which must not enter the log again after a purge.
         const awaited = wanted.flatMap((one) => one.keys).filter(({ key }) => store.expiries.get(key) !== undefined);
-        const keys = newest.length + awaited.length === 0 ? oldest : distinct([...oldest, ...newest, ...awaited]);
+        const keys = withoutRepeats(due, awaited);
         if (keys.length > 0) await replica.propose({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys } });
         for (const one of wanted) one.isDeleted = true;
         if (isComplete) this.#swept = instant;
+        else if (!isLeader && keys.length === 0) await env.timers.sleep(MAX_REST_MS);
         else if (!replica.isCurrent && this.#waitingRequests === 0)
           await env.timers.sleep(Math.min(MAX_REST_MS, env.clock.monotonicMs() - instant.monotonicMs));
         return isComplete;
@@ -240,9 +273,13 @@ export class ExpiryTask {
   }
 }
 
-/** Keeps the last of the elements that have the same key and deadline. */
-function distinct(keys: readonly keyspb.DueKey[]): keyspb.DueKey[] {
-  return [...new Map(keys.map((due) => [`${due.atMs}:${latin1(due.key)}`, due])).values()];
+/** Appends `more` to `keys`, and keeps one of the elements that have the same key and deadline. */
+function withoutRepeats(keys: readonly keyspb.DueKey[], more: readonly keyspb.DueKey[]): readonly keyspb.DueKey[] {
+  return more.length === 0 ? keys : [...new Map([...keys, ...more].map((due) => [`${due.atMs}:${latin1(due.key)}`, due])).values()];
+}
+
+function cannotExpire(): never {
+  throw new NotReady('the call would see expired keys, which cannot be deleted now; retry, and check the disks if this lasts');
 }
 
 /** Runs `steps` until they end or are no longer needed. */

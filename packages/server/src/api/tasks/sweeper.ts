@@ -1,10 +1,10 @@
-// Proposes batches of due work while this member is the leader, one at a time, until none is left.
+// Runs batches of due work, one at a time. The leader goes on until none is left.
 import type { Timer } from '@distrokv/env';
 import type { ServiceContext } from '../handlers/context.ts';
 
 /** Longer delays are split, because Node's timers cannot wait for years. */
 const MAX_TIMER_MS = 3_600_000;
-/** Callers stop waiting for a batch that takes longer, so that a full or stalled disk does not block reads. */
+/** Callers stop waiting for a batch that takes longer, so that a full or stalled disk does not block calls for long. */
 const MAX_BATCH_WAIT_MS = 5000;
 
 export type SweepContext = Pick<ServiceContext, 'env' | 'logger' | 'replica' | 'store'>;

@@ -58,6 +58,7 @@ export function grpcPeerTransport(options: PeerOptions, { config, env, logger, h
     erase: (member, request) => peers.erase(member, request),
     promote: (leader, learner) => peers.promote(leader, learner),
     renew: (leader, request) => peers.renew(leader, request),
+    wallMs: (member) => peers.wallMs(member),
     ...(secret.isSet && { hasSecret: (peer) => peers.hasSecret(peer) }),
     enforceSecret: () => env.timers.defer(() => auth.enforce()),
     certificates: () => tls?.certificates ?? [],

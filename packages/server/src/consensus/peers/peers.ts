@@ -317,6 +317,10 @@ export class Peers implements PeerSender {
     return await this.#channelTo(leader).unary(pb.Peer.methods.renew, request, this.#within('forward'));
   }
 
+  async wallMs(member: MemberId): Promise<number> {
+    return (await this.#channelTo(member).unary(pb.Peer.methods.ping, {}, this.#within('observe'))).wallMs;
+  }
+
   /** Rejects with GrpcError. */
   async observe(member: MemberId, request: pb.ObserveRequest): Promise<pb.ObserveResponse> {
     return await this.#channelTo(member).unary(pb.Peer.methods.observe, request, this.#within('observe'));

@@ -251,6 +251,8 @@ export interface PeerTransport extends PeerSender {
   promote(leader: MemberId, learner: MemberId): Promise<void>;
   /** Forwards a lease renewal to the leader. Rejects with GrpcError. */
   renew(leader: MemberId, request: pb.RenewRequest): Promise<pb.RenewResponse>;
+  /** Reads a member's wall clock. Rejects with GrpcError. */
+  wallMs(member: MemberId): Promise<number>;
   close(): Promise<void>;
 }
 
