@@ -1,16 +1,15 @@
 #!/usr/bin/env node
 // The `distrokv` executable. It may be run on any version of Node, so it checks the version before it imports code that
 // an older one could not parse.
-const [major, minor] = process.versions.node.split('.').map(Number);
-if (major < 20 || (major === 20 && minor < 19)) {
-  process.stderr.write(`Error: distrokv needs Node 20.19 or later, and this is Node ${process.versions.node}\n`);
+if (parseInt(process.versions.node) < 26) {
+  process.stderr.write(`Error: distrokv needs Node 26 or later, and this is Node ${process.versions.node}\n`);
   process.exitCode = 1;
 } else {
   if (process.argv[2] === 'server') {
     const { reexecWithFlags } = await import('../dist/runtime-flags.js').catch(explainMissingBuild);
     reexecWithFlags();
   }
-  // The compile cache (Node 22 and later) speeds up the next start.
+  // The compile cache speeds up the next start.
   process.getBuiltinModule('node:module').enableCompileCache?.();
   const { main } = await import('../dist/main.js').catch(explainMissingBuild);
   await main(process.argv.slice(2));

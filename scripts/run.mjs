@@ -5,10 +5,9 @@
 // This file must parse on every Node version with ES modules, so that an old version prints a clear message instead of
 // a syntax error.
 
-const [major, minor] = process.versions.node.split('.').map(Number);
-if (major < 20 || (major === 20 && minor < 19)) {
+if (parseInt(process.versions.node) < 26) {
   process.stderr.write(
-    `DistroKV needs Node 20.19 or later, and this is Node ${process.versions.node} (download a newer version from https://nodejs.org)\n`,
+    `DistroKV needs Node 26 or later, and this is Node ${process.versions.node} (download a newer version from https://nodejs.org)\n`,
   );
   process.exitCode = 1;
 } else {

@@ -25,13 +25,11 @@ export function chooseNode(root) {
   const pinned = pinnedNode(root);
   if (pinned !== undefined) return pinned;
   const wanted = Object.values(JSON.parse(readFileSync(`${root}/scripts/package.json`, 'utf8')).optionalDependencies)[0];
-  log(
-    `using Node ${process.versions.node}: the pinned Node ${wanted}, on which DistroKV is up to 1.8 times as fast, is not available for ${process.platform}-${process.arch}`,
-  );
+  log(`using Node ${process.versions.node}: the pinned Node ${wanted} is not available for ${process.platform}-${process.arch}`);
   return process.execPath;
 }
 
-/** Returns the path and version of a system-wide Node that differs from `node` and is at least 20.19, if any. */
+/** Returns the path and version of a system-wide Node that differs from `node` and is at least 26, if any. */
 export function systemNode(node) {
   const candidates = [
     process.env.npm_node_execpath,
@@ -41,8 +39,7 @@ export function systemNode(node) {
   for (const path of candidates) {
     if (!path || path.includes('node_modules') || !existsSync(path) || realpathSync(path) === realpathSync(node)) continue;
     const { stdout, status } = spawnSync(path, ['--version'], { encoding: 'utf8' });
-    const [major, minor] = (stdout ?? '').slice(1).split('.').map(Number);
-    if (status === 0 && (major > 20 || (major === 20 && minor >= 19))) return { path, version: stdout.trim() };
+    if (status === 0 && parseInt(stdout.slice(1)) >= 26) return { path, version: stdout.trim() };
   }
   return undefined;
 }

@@ -2,8 +2,8 @@
 //
 // A test of the server loads about 800 modules. For each of their imports, Node would check the file, follow
 // links and look for a package.json. The compiler has already checked these imports, and every target is an ES module.
-// The programs that tests start resolve as usual, and so does a Node without `registerHooks`.
-import module from 'node:module';
+// The programs that tests start resolve as usual.
+import { registerHooks } from 'node:module';
 
 const root = new URL('../', import.meta.url).href;
 /** @param {string} url */
@@ -11,10 +11,7 @@ const isCompiled = (url) => url.startsWith(root) && /^packages\/[^/]+\/dist\/.*\
 /** The name of a workspace resolves to the same file from all others. */
 const workspaces = new Map();
 
-/** @typedef {(specifier: string, context: { parentURL?: string }, nextResolve: Resolve) => { url: string }} Hook */
-/** @typedef {(specifier: string, context: object) => { url: string }} Resolve */
-
-/** @type {{ registerHooks?: (hooks: { resolve: Hook }) => void }} */ (module).registerHooks?.({
+registerHooks({
   resolve(specifier, context, nextResolve) {
     if (!isCompiled(context.parentURL ?? '')) return nextResolve(specifier, context);
     if (specifier.startsWith('@distrokv/') && !workspaces.has(specifier)) workspaces.set(specifier, nextResolve(specifier, context).url);

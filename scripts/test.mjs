@@ -58,7 +58,7 @@ export async function runTests({ root, node }, args) {
   if (names.length === 0) await lint({ root, node }).catch((error) => failed.push(error.message));
   if (names.length === 0 && tier !== 'quick') {
     const system = systemNode(node);
-    if (system === undefined) log('found no second Node ≥ 20.19, so all tests run on one version');
+    if (system === undefined) log('found no second Node ≥ 26, so all tests run on one version');
     else {
       const result = await runOnSystemNode(system, root, files.filter(isQuick));
       if (result.code === 0) {

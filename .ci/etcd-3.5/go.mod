@@ -1,7 +1,7 @@
 // Pins the etcd 3.5 that .ci/install builds for the migration tests.
 module etcd-for-tests
 
-go 1.26.0
+go 1.27.0
 
 tool go.etcd.io/etcd/server/v3
 

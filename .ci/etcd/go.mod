@@ -1,7 +1,7 @@
 // Pins the etcd that .ci/install builds. `go install` cannot build it by name, because its modules use `replace`.
 module etcd-for-tests
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	go.etcd.io/etcd/etcdctl/v3

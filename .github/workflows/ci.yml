@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     # .ci/run installs Debian packages, and some tests mount file systems. Both need root.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     timeout-minutes: 80
     steps:
@@ -26,6 +26,10 @@ jobs:
           # The upgrade tests build the released commits.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: .ci/etcd/go.mod
+          cache: false
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-version: 2.9.0-0

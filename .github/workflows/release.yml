@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - uses: azure/setup-helm@v5
         with:
           version: v4.2.0
@@ -48,10 +48,10 @@ jobs:
     permissions:
       id-token: write
     steps:
-      # Trusted publishing needs npm 11.5.1 or later, which comes with Node 24.
+      # Trusted publishing needs npm 11.5.1 or later, which comes with Node 26.
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
           check-latest: true
           registry-url: https://registry.npmjs.org
       - uses: actions/download-artifact@v8

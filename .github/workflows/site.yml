@@ -25,7 +25,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - id: pages
         uses: actions/configure-pages@v6
       # The path is "/NAME" for a project's site, and empty for a domain of its own.

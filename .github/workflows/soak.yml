@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The power-loss test is randomized, and needs root to mount a file system. So does the matrix of clients, to drop packets.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     timeout-minutes: 350
     steps:
@@ -21,6 +21,10 @@ jobs:
         with:
           # The upgrade tests build earlier releases.
           fetch-depth: 0
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: .ci/etcd/go.mod
+          cache: false
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-version: 2.9.0-0

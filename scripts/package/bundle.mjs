@@ -146,7 +146,7 @@ const compiledByTypeScript = {
 
 /** Without this check, an old Node would fail with an obscure error about a missing function. */
 const nodeCheck =
-  'if (!process.getBuiltinModule) throw new Error(`distrokv needs Node 20.19 or later, and this is Node ${process.versions.node}`); ';
+  'if (parseInt(process.versions.node) < 26) throw new Error(`distrokv needs Node 26 or later, and this is Node ${process.versions.node}`); ';
 
 /**
  * `import { connect } from 'node:net'` builds a namespace object and evaluates every lazy export of the module. That

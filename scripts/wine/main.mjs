@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { writeWholePackage } from '../package/package.mjs';
 
-/** Node 24 aborts while it starts on Debian 12's Wine 8. An argument selects another version. */
-const version = process.argv[2] ?? '22.24.0';
+/** An argument selects another version of Node. */
+const version = process.argv[2] ?? '26.15.0';
 
 if (spawnSync('wine', ['--version']).status !== 0) {
   process.stderr.write('error: Wine is not installed: apt-get install --no-install-recommends wine wine64\n');

@@ -6,7 +6,7 @@ import { writeFile } from 'node:fs/promises';
 import { connect, createSecureServer } from 'node:http2';
 import path from 'node:path';
 import { test } from 'node:test';
-import { deferred, utf8 } from '@distrokv/base';
+import { utf8 } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
 import { createNodeEnv, silentLogger } from '@distrokv/env';
 import { parseEndpointUrls, serverDefaults, startServer } from '@distrokv/server';
@@ -131,7 +131,7 @@ test('a TLS connection comes from its local address', { skip: process.platform !
   const { cert, key } = await createCertificate('CN=n1');
   const [identity, protocols] = [{ cert: utf8(cert), key: utf8(key) }, ['h2']];
   const { net: network } = createNodeEnv();
-  const remote = deferred<string>();
+  const remote = Promise.withResolvers<string>();
   const listener = await network.listen({ host: '127.0.0.1', port: 0, tls: { identity, protocols } }, (socket) => {
     remote.resolve(socket.remote);
     socket.destroy();
@@ -148,7 +148,7 @@ test('if a certificate has several common names, the last one is the user name',
   const { cert, key } = await createCertificate('CN=root, CN=alice', { issuer });
   const [identity, ca, protocols] = [{ cert: utf8(cert), key: utf8(key) }, utf8(issuer.cert), ['h2']];
   const { net: network } = createNodeEnv();
-  const name = deferred<string | undefined>();
+  const name = Promise.withResolvers<string | undefined>();
   const listener = await network.listen({ host: '127.0.0.1', port: 0, tls: { identity, clientCa: ca, protocols } }, (socket) => {
     name.resolve(socket.tls?.peerCommonName);
     socket.destroy();

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { connect as connectTcp } from 'node:net';
 import { type ConnectionOptions, type TLSSocket, connect as connectTls } from 'node:tls';
-import { deferred, fromUtf8, utf8 } from '@distrokv/base';
+import { fromUtf8, utf8 } from '@distrokv/base';
 import {
   type ListenOptions,
   type Listener,
@@ -43,7 +43,7 @@ async function serve(t: TestContext, options: Omit<ListenOptions, 'host' | 'port
 
 /** Resolves with the first data that the server sends, and rejects if the connection closes first. */
 function firstMessage(socket: Socket): Promise<string> {
-  const greeting = deferred<string>();
+  const greeting = Promise.withResolvers<string>();
   socket.open({
     ...noopHandlers,
     onData: (bytes) => greeting.resolve(fromUtf8(bytes)),
@@ -74,7 +74,7 @@ test('a client with no certificate or an untrusted one is rejected, and the list
   const [trustedCa, otherCa] = await Promise.all([createAuthority('ours'), createAuthority('theirs')]);
   const ca = utf8(trustedCa.cert);
   const refused: string[] = [];
-  const bothRefused = deferred<void>();
+  const bothRefused = Promise.withResolvers<void>();
   const listener = await serve(t, {
     tls: { identity: identity(await trustedCa.issue('server')), clientCa: ca, protocols: ['h2'] },
     onRefused: (remote) => {

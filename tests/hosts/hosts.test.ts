@@ -36,9 +36,9 @@ async function writeAndReadBack(
 
 // Runtimes, and ways of loading the package
 
-test('Node 20, with `require`', { skip: unless('node20') }, async (t) => {
+test('the oldest Node, with `require`', { skip: unless('oldest-node') }, async (t) => {
   project.write('main.cjs', `const distrokv = require('distrokv');\nconst { run } = require('./programs/application.js');\n${RUN}`);
-  await writeAndReadBack(t, ['node20', '--disable-warning=ExperimentalWarning', 'main.cjs']);
+  await writeAndReadBack(t, ['oldest-node', 'main.cjs']);
 });
 
 test('Bun', { skip: unless('bun') }, (t) => writeAndReadBack(t, ['bun', '--no-install', 'main.js']));
@@ -129,7 +129,7 @@ for (const [format, file] of [
   test(`a webpack bundle, as ${format}`, async (t) => {
     const isModule = format === 'esm';
     // esbuild covers minification, which takes most of webpack's time.
-    const options = `mode: 'production', target: 'node20', entry: './bundled.js', optimization: { minimize: false }`;
+    const options = `mode: 'production', target: 'node26', entry: './bundled.js', optimization: { minimize: false }`;
     const script = (to: string): string => `
       import webpack from 'webpack';
       const output = { path: ${to}, filename: '${file}', module: ${isModule} };

@@ -1,5 +1,5 @@
 // Runs the cases in certificates/cases.ts against real processes: DistroKV on the current Node, DistroKV on the
-// system's Node, and in the soak etcd 3.7, which only confirms what the table says about etcd.
+// oldest Node, and in the soak etcd 3.7, which only confirms what the table says about etcd.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,11 +8,10 @@ import net, { type AddressInfo } from 'node:net';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import tls from 'node:tls';
-import { pathToFileURL } from 'node:url';
 import { type Setup, type Verdict, createSetups } from './certificates/cases.ts';
 import type { Pem } from '../support/certificates.ts';
-import { READY, distrokv, freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
-import { installEtcdHint, unlessEtcd } from '../support/programs.ts';
+import { READY, distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { installEtcdHint, unless, unlessEtcd } from '../support/programs.ts';
 import { isSoak } from '../support/tier.ts';
 
 /** The HTTP/2 preface and an empty SETTINGS frame. */
@@ -142,10 +141,6 @@ function checkAll(subject: string, command: readonly string[] | undefined, missi
   });
 }
 
-const runtime = pathToFileURL(path.join(repository, 'scripts/runtime.mjs')).href;
-const { systemNode } = (await import(runtime)) as { readonly systemNode: (node: string) => { readonly path: string } | undefined };
-const otherNode = systemNode(process.execPath)?.path;
-
 // The timeouts of dials grow with the election timeout. On a busy machine, a dial that timed out would count as a refusal.
 const server = [distrokv, 'server', '--election-timeout=50000'];
 
@@ -153,9 +148,9 @@ checkAll('a member', [process.execPath, ...server], '');
 // Versions of Node differ in how they build certificate chains, which is the subject of the first setup.
 const otherSetups = isSoak ? setups : setups.slice(0, 1);
 checkAll(
-  'a member on the system Node',
-  otherNode ? [otherNode, ...server] : undefined,
-  'no second version of Node is installed',
+  'a member on the oldest Node',
+  unless('oldest-node') ? undefined : ['oldest-node', ...server],
+  unless('oldest-node') || '',
   otherSetups,
 );
 if (isSoak) checkAll('etcd', unlessEtcd('3.7') ? undefined : ['etcd'], installEtcdHint('3.7'));

@@ -111,7 +111,7 @@ const transports: Readonly<Record<string, (path: string) => Promise<Stream>>> = 
     const socket = new WebSocket(`ws://${endpoint}${path}`);
     const messages = on(socket, 'message');
     await once(socket, 'open');
-    return { send: (text) => socket.send(text), next: async () => String((await messages.next()).value[0]), close: () => socket.close() };
+    return { send: (text) => socket.send(text), next: async () => String((await messages.next()).value?.[0]), close: () => socket.close() };
   },
 };
 

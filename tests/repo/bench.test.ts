@@ -94,9 +94,9 @@ function copyBenchmarks(checkout: string): void {
   git('-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit --no-verify -m copy');
 }
 
-const isSupported = process.platform === 'linux' && Number.parseInt(process.versions.node) >= 24;
+const isSupported = process.platform === 'linux';
 
-describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks require Linux and Node 24' }, () => {
+describe('on Linux', { skip: !isSupported && 'the server benchmarks require Linux' }, () => {
   test('every benchmark loads and can describe its options', async () => {
     const { formatOptions } = await load<{ formatOptions: (options: object) => string }>('lib/options.mjs');
     for (const name of names) {

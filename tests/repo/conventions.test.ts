@@ -134,7 +134,7 @@ for (const name of packages) {
       assert.equal(manifest.name, name === 'distrokv' ? name : `@distrokv/${name}`);
       assert.equal(manifest.type, 'module');
       assert.equal(manifest.license, 'MIT');
-      assert.equal(manifest.engines.node, '>=20.19');
+      assert.equal(manifest.engines.node, '>=26');
       assert.deepEqual(Object.keys(manifest.exports), [
         '.',
         ...(name === 'sim' ? ['./cluster', './world', './loads', './bursts'] : []),

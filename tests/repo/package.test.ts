@@ -65,8 +65,8 @@ test('`main` and `types` match the root export, and every entry point reports an
   const { main, types, exports } = manifest();
   assert.deepEqual({ types, default: main }, exports['.']);
   for (const entryPoint of entryPoints()) {
-    const program = `delete process.getBuiltinModule; await import('${specifierOf(entryPoint)}').catch(({ message }) => console.log(message));`;
-    assert.match(run('--input-type=module', '--eval', program), /^distrokv needs Node 20.19 or later, and this is Node \d/, entryPoint);
+    const program = `Object.defineProperty(process.versions, 'node', { value: '24.21.0' }); await import('${specifierOf(entryPoint)}').catch(({ message }) => console.log(message));`;
+    assert.match(run('--input-type=module', '--eval', program), /^distrokv needs Node 26 or later, and this is Node 24/, entryPoint);
   }
 });
 
@@ -364,8 +364,8 @@ async function startServer(
 }
 
 const runtimes: readonly (readonly [name: string, runtime: Runtime, skip: string | false])[] = [
-  ['Node 20', ['node20'], unless('node20')],
-  ['Node 24', [process.execPath], !process.version.startsWith('v24.') && 'install Node 24'],
+  ['the oldest Node', ['oldest-node'], unless('oldest-node')],
+  ['Node', [process.execPath], false],
   ['Bun', ['bun', '--no-install'], unless('bun')],
   ['Deno', ['deno', 'run', '--allow-all'], unless('deno')],
 ];

@@ -26,7 +26,7 @@ function check(program: string, ...flags: string[]): void {
 
 test('publint finds nothing', () => check('publint', '--strict'));
 
-// The rule describes Node before 20.19, which could not `require` an ES module, and which the package does not support.
+// The rule describes old versions of Node, which could not `require` an ES module, and which the package does not support.
 test('the types of every entry point resolve in every mode of TypeScript', () =>
   check('attw', '--no-definitely-typed', '--format', 'ascii', '--ignore-rules', 'cjs-resolves-to-esm'));
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { type TestContext, after, before, describe, test } from 'node:test';
-import { deferred, utf8 } from '@distrokv/base';
+import { utf8 } from '@distrokv/base';
 import { type Client, type ClientOptions, createAuthClient, createClient } from '@distrokv/client';
 import { type KvError, type Store, connect, json } from '@distrokv/kv';
 import { STEADY_LEADER, TestCluster } from '../support/cluster.ts';
@@ -117,7 +117,7 @@ for (const kind of ['distrokv', 'etcd'] as const) {
     testStore('a get sees a write that finished while an earlier batch was under way', async (store) => {
       const { kv, batches } = store;
       await kv.set('fresh', 'old');
-      const gate = deferred<void>();
+      const gate = Promise.withResolvers<void>();
       store.gate = gate.promise;
       const early = getAll(kv, ['fresh', 'fresh', 'fresh']);
       await new Promise(setImmediate);
@@ -137,7 +137,7 @@ for (const kind of ['distrokv', 'etcd'] as const) {
       const { kv, requests } = store;
       await kv.set('signal', 'v');
       requests();
-      const gate = deferred<void>();
+      const gate = Promise.withResolvers<void>();
       store.gate = gate.promise;
       const [unsent, sent, kept] = [new AbortController(), new AbortController(), new AbortController()];
       const lone = kv.get('signal');

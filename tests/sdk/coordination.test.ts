@@ -6,7 +6,7 @@ import { once as event } from 'node:events';
 import { after, before, test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { deferred, fromUtf8 } from '@distrokv/base';
+import { fromUtf8 } from '@distrokv/base';
 import { type Client, createClient } from '@distrokv/client';
 import { type Lock, type KvError, type Store, connect, text } from '@distrokv/kv';
 import { STEADY_LEADER, TestCluster, repository } from '../support/cluster.ts';
@@ -134,7 +134,7 @@ test('once runs a job in one caller only, and lets the next caller retry after a
 test('a queue supports delays, retries, dead-lettering and transactional sends', async () => {
   const mail = kv.queue('queues/mail', text);
   const seen: string[] = [];
-  const done = deferred<void>();
+  const done = Promise.withResolvers<void>();
   await mail.send('later', { delay: '300ms' });
   const id = await mail.send('broken');
   const none = kv.transaction((tx) => {
@@ -165,7 +165,7 @@ test('a queue supports delays, retries, dead-lettering and transactional sends',
 
 test('the job of a partitioned worker is redelivered, and the writes of that worker are fenced off', async () => {
   const cut = await connect(cluster.endpoints);
-  const [taken, resume] = [deferred<void>(), deferred<void>()];
+  const [taken, resume] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const slow = cut.queue('queues/cut', text).work(async (_, job) => {
     taken.resolve();
     await resume.promise;
@@ -174,7 +174,7 @@ test('the job of a partitioned worker is redelivered, and the writes of that wor
   await kv.queue('queues/cut', text).send('one');
   await taken.promise;
   await revokeLeasesUnder('queues/cut/busy');
-  const redelivered = deferred<number>();
+  const redelivered = Promise.withResolvers<number>();
   const worker = kv.queue('queues/cut', text).work(async (_, job) => {
     await kv.set('cut', 'by the second', { holding: job });
     redelivered.resolve(job.attempt);
@@ -192,7 +192,7 @@ test('a lock survives a leader failure, and no acknowledged job is lost', async 
   const next = kv.lock('locks/long');
   const queue = kv.queue('queues/long', text);
   const pending = new Set<string>();
-  const [allSent, allDone] = [deferred<void>(), deferred<void>()];
+  const [allSent, allDone] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const work = async (value: string): Promise<void> => {
     await allSent.promise;
     pending.delete(value);

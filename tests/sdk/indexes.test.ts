@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
 import { connect, indexed, json } from '@distrokv/kv';
 import { distrokv } from '../support/cluster.ts';
@@ -53,7 +52,7 @@ test('against etcd, indexes are built, kept, repaired and read serializably, and
   assert.equal((await users.by.tag.list({ key: 'A' }).toArray()).length, 106);
 
   // Both find the tag free before either writes.
-  const [bothHaveRead, attempts] = [deferred<void>(), [] as string[]];
+  const [bothHaveRead, attempts] = [Promise.withResolvers<void>(), [] as string[]];
   const takeTag = (id: string): Promise<boolean> =>
     users.transaction(async (tx) => {
       const isFree = (await tx.by.tag.find('sole')) === undefined;

@@ -1,14 +1,11 @@
 // Runs the queue guide's recipe for batches, as it is printed there, on the cases that its example does not show.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import module from 'node:module';
+import { stripTypeScriptTypes } from 'node:module';
 import { test } from 'node:test';
 import { type Job, json, open } from 'distrokv';
 import { repository, temporaryDirectory } from '../support/cluster.ts';
 import { HANG_MS } from '../support/wait.ts';
-
-/** The types of Node 20 lack it, but the pinned Node has it. */
-const { stripTypeScriptTypes } = module as unknown as { stripTypeScriptTypes: (code: string) => string };
 
 type Batched = (run: (values: number[]) => Promise<void>, size: number, waitMs: number) => (value: number, job: Job) => Promise<void>;
 

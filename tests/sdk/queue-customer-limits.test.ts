@@ -1,6 +1,6 @@
 // Runs the queue guide's recipes for limits per customer, as they are printed there, beside a customer with a backlog.
 import assert from 'node:assert/strict';
-import module from 'node:module';
+import { stripTypeScriptTypes } from 'node:module';
 import { test } from 'node:test';
 import { type Duration, type RateLimitOptions, type Store, text } from 'distrokv';
 import { repository } from '../support/cluster.ts';
@@ -11,8 +11,6 @@ import { HANG_MS } from '../support/wait.ts';
 const { memoryStore } = (await import(`${repository}/packages/distrokv/dist/testing/index.js`)) as {
   memoryStore: () => Promise<Store & { readonly clock: { advance(by: Duration): Promise<void> } }>;
 };
-/** The types of Node 20 lack it, but the pinned Node has it. */
-const { stripTypeScriptTypes } = module as unknown as { stripTypeScriptTypes: (code: string) => string };
 
 /** Returns the function that is declared under a heading. */
 async function recipe<F>(heading: string): Promise<F> {

@@ -1,16 +1,9 @@
 // The `distrokv` command of an imagined next release: today's code with one more feature level, which the limits on a
 // user's leases require. With it, a test can mix two feature levels even if the previous release has today's level.
 import assert from 'node:assert/strict';
-import nodeModule, { type LoadFnOutput } from 'node:module';
+import { registerHooks } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { repository } from './cluster.ts';
-
-/** The pinned Node has this function, but the types of the oldest supported one lack it. */
-const { registerHooks } = nodeModule as unknown as {
-  registerHooks: (hooks: {
-    load(url: string, context: object, next: (url: string, context: object) => LoadFnOutput): LoadFnOutput;
-  }) => void;
-};
 
 registerHooks({
   load(url, context, next) {

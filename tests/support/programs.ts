@@ -9,7 +9,7 @@ const sources = {
   'etcd3.6': '`source .ci/env` builds it',
   etcdctl: '`source .ci/env` builds it',
   etcdutl: '`source .ci/env` builds it',
-  node20: 'a link to Node 20, which `source .ci/env` creates',
+  'oldest-node': 'a link to Node 26.0, which `source .ci/env` creates',
   bun: 'npm package bun',
   deno: 'npm package deno',
   curl: 'Debian package curl',

@@ -14,4 +14,4 @@ for await (const change of watch) {
   break;
 }
 await live.sync();
-process.disconnect();
+process.disconnect?.();

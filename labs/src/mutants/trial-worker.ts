@@ -1,12 +1,11 @@
 // The thread that runs the check of one lab against its mutants, each up to its first failure.
 //
 // Its static imports must not reach a module that a lab hands out, because they are loaded before the hooks are set.
-import nodeModule from 'node:module';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
 import { type Case, Story, casesOf } from '../checks/property.ts';
 import { LABS } from '../labs/catalog.ts';
-import * as hooks from '../runner/module-hooks.ts';
+import { replaceModules } from '../runner/module-hooks.ts';
 import type { MutantSwitch } from './mutants.ts';
 
 export interface TrialData {
@@ -97,8 +96,7 @@ async function firstProblem(cases: readonly Case[], index: number): Promise<stri
 }
 
 Object.assign(globalThis, { labMutant });
-hooks.initialize(modules);
-(nodeModule as unknown as { registerHooks(all: Pick<typeof hooks, 'load'>): void }).registerHooks({ load: hooks.load });
+replaceModules(modules);
 const properties = (await LABS.find(({ name }) => name === lab)?.properties()) ?? [];
 // Clusters come last, because they take seconds.
 const cases = properties

@@ -10,7 +10,7 @@ You write three files, and hand them in. Each may import only types and Node's b
 
 ${tasks.join('\n')}
 
-You need Node 20.19, or a version from 22.12 on.
+You need Node 26 or later.
 
     npm install               # once
     npm run lab -- raft       # create the file and show its task; afterward, check it

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import zlib from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compareBytes, concatBytes, fromUtf8Range, fromUtf8Strict, hex, prefixEnd, quote, utf8 } from './bytes.ts';
 import { crc32Pure, crc32Combine } from './checksum.ts';
 import { CodedError } from './errors.ts';
@@ -12,15 +12,15 @@ import { VarintReader, varintLength, writeVarint } from './varint.ts';
 
 const bytes = fc.uint8Array({ maxLength: 300 });
 
-test('compareBytes orders like memcmp, with a prefix before the longer string', () => {
-  fc.assert(fc.property(bytes, bytes, (a, b) => assert.equal(Math.sign(compareBytes(a, b)), Buffer.compare(a, b))));
+test('compareBytes orders like memcmp, with a prefix before the longer string', async () => {
+  await fc.assert(fc.property(bytes, bytes, (a, b) => assert.equal(Math.sign(compareBytes(a, b)), Buffer.compare(a, b))));
 });
 
-test('prefixEnd returns the smallest key above every key with the prefix', () => {
+test('prefixEnd returns the smallest key above every key with the prefix', async () => {
   assert.equal(prefixEnd(utf8('')), undefined);
   assert.equal(prefixEnd(Uint8Array.of(0xff, 0xff)), undefined);
   assert.equal(hex(prefixEnd(Uint8Array.of(1, 0xff)) as Uint8Array), '02');
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, bytes, (prefix, rest) => {
       const end = prefixEnd(prefix);
       if (end) assert.ok(compareBytes(concatBytes([prefix, rest]), end) < 0 && compareBytes(prefix, end) < 0);
@@ -44,8 +44,8 @@ test('fromUtf8Range decodes a subrange and rejects invalid UTF-8 in it', () => {
     assert.throws(() => fromUtf8Range(Uint8Array.of(0x61, ...invalid, 0xa4), 1, 1 + invalid.length), TypeError);
 });
 
-test('crc32Pure matches zlib, whether computed at once, incrementally or with crc32Combine', () => {
-  fc.assert(
+test('crc32Pure matches zlib, whether computed at once, incrementally or with crc32Combine', async () => {
+  await fc.assert(
     fc.property(bytes, bytes, (a, b) => {
       assert.equal(crc32Pure(a), zlib.crc32(a));
       assert.equal(crc32Pure(b, crc32Pure(a)), zlib.crc32(concatBytes([a, b])));
@@ -56,8 +56,8 @@ test('crc32Pure matches zlib, whether computed at once, incrementally or with cr
   assert.equal(crc32Combine(5, crc32Pure(long), long.length), crc32Pure(long, 5));
 });
 
-test('a varint round-trips and occupies varintLength bytes', () => {
-  fc.assert(
+test('a varint round-trips and occupies varintLength bytes', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.maxSafeNat()), (numbers) => {
       const into = new Uint8Array(numbers.length * 8);
       let at = 0;

@@ -6,7 +6,7 @@ import { Slab } from './slab-copy.ts';
 
 const LENGTHS = [0, 1, 64, 65, 2047, 2048, 2049, 8192, 9000];
 
-/** Node 20 copies a buffer that must not be transferred, and later versions throw. */
+/** Node throws for a buffer that must not be transferred. */
 function attemptTransfer(bytes: Uint8Array): void {
   try {
     structuredClone(bytes, { transfer: [bytes.buffer as ArrayBuffer] });

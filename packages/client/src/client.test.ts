@@ -1,7 +1,7 @@
 // Unary calls against fake servers: request encoding, error classification and cancellation.
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { deferred, fromUtf8, hex, utf8 } from '@distrokv/base';
+import { fromUtf8, hex, utf8 } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb, kvservice } from '@distrokv/proto';
 import { type Client, createClient } from './client.ts';
@@ -174,7 +174,7 @@ test('a timeout gives no-answer for a read and unknown-outcome for a write', asy
 });
 
 test('a signal cancels one call, and close cancels all calls', async (t) => {
-  const called = deferred<void>();
+  const called = Promise.withResolvers<void>();
   const silent = async (): Promise<never> => {
     called.resolve();
     return new Promise<never>(() => {});

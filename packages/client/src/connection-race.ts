@@ -1,6 +1,5 @@
 // Finds a reachable endpoint by racing staggered connection attempts, like Happy Eyeballs (RFC 8305). Calls that wait
 // for a connection share one race.
-import { deferred } from '@distrokv/base';
 import type { Clock, Timer, Timers } from '@distrokv/env';
 import type { GrpcError } from '@distrokv/grpc';
 import type { ClientError } from './errors.ts';
@@ -17,7 +16,7 @@ export class ConnectionRace {
   readonly #pending: Set<Route>;
   readonly #failures: ClientError[] = [];
   readonly #onFailure: (route: Route) => void;
-  readonly #winner = deferred<Route | undefined>();
+  readonly #winner = Promise.withResolvers<Route | undefined>();
   #nextIndex = 0;
   #headStart: Timer | undefined;
 

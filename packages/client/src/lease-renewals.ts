@@ -1,6 +1,5 @@
 // Sends lease renewals. Renewals that fall due together share one stream. A connection allows only a limited number of
 // streams, so with one stream each, thousands of leases would queue for them whenever the server's disk is slow.
-import { type Deferred, deferred } from '@distrokv/base';
 import { type CallOptions, type Channel, GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { sleep } from './sleep.ts';
@@ -9,7 +8,7 @@ import type { Pool } from './pool.ts';
 /** The longest time that a renewal waits for others to join its batch. */
 const BATCH_WINDOW_MS = 20;
 
-interface Renewal extends Deferred<number> {
+interface Renewal extends PromiseWithResolvers<number> {
   readonly id: bigint;
 }
 
@@ -28,7 +27,7 @@ const openBatches = new WeakMap<Pool, Map<number, Batch>>();
  * Resolves with the new TTL in seconds, or 0 if there is no such lease. Rejects with ClientError if no member responds.
  */
 export function renewOnce(pool: Pool, id: bigint, timeoutMs: number): Promise<number> {
-  const renewal = { id, ...deferred<number>() };
+  const renewal = { id, ...Promise.withResolvers<number>() };
   void sendBatch(pool, { renewals: [renewal], timeoutMs });
   return renewal.promise;
 }
@@ -39,7 +38,7 @@ export function renewInBatch(pool: Pool, id: bigint, timeoutMs: number): Promise
   openBatches.set(pool, batches);
   const key = Math.floor(Math.log2(timeoutMs));
   const batch = batches.get(key) ?? { renewals: [], timeoutMs };
-  const renewal = { id, ...deferred<number>() };
+  const renewal = { id, ...Promise.withResolvers<number>() };
   batch.timeoutMs = Math.min(batch.timeoutMs, timeoutMs);
   if (batch.renewals.push(renewal) === 1) {
     batches.set(key, batch);

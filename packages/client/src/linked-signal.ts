@@ -1,8 +1,8 @@
 // Combines several abort signals into one.
 
 /**
- * A signal that aborts when any of its sources does, until it is disposed of. It replaces `AbortSignal.any`, which
- * leaks on Node 20: a long-lived source retains memory for every short-lived signal derived from it.
+ * A signal that aborts when any of its sources does, until it is disposed of. Unlike one of `AbortSignal.any`,
+ * it can gain sources, and its sources let go of it without waiting for the garbage collector.
  */
 export class LinkedSignal implements Disposable {
   readonly signal: AbortSignal;

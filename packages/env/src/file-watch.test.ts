@@ -1,7 +1,6 @@
 // Tests that a hung file operation is named, and that a slow disk is never given up.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { FileWatch, type Hang, describeHang } from './file-watch.ts';
 import { type MemoryEnv, createMemoryEnv } from './memory/env.ts';
 import { startThread } from './node/threads.ts';
@@ -17,7 +16,7 @@ function watched(): { env: MemoryEnv; watch: FileWatch; hangs: Hang[] } {
 test('the oldest hung call is named after 5 s, and then twice a minute until it returns', async () => {
   const { env, watch, hangs } = watched();
   const file = await watch.env.fs.open('/a', 'create');
-  const healed = deferred<void>();
+  const healed = Promise.withResolvers<void>();
   env.fs.delayBy(() => healed.promise);
   const calls = [file.sync(), env.timers.sleep(2000).then(() => watch.env.fs.sizeOf('/b'))];
   await env.time.advance(4999);
@@ -79,7 +78,7 @@ test('a thread that never yields is named only once it has stopped writing', asy
       for (let writes = 0; ; Atomics.wait(asked, 0, writes++)) respond(file.writeSync(new Uint8Array(1), 0));
     }, watch);`;
   const asked = new Int32Array(new SharedArrayBuffer(4));
-  let written = deferred<void>();
+  let written = Promise.withResolvers<void>();
   const thread = startThread<Int32Array, void>(new URL(`data:text/javascript,${encodeURIComponent(code)}`), {
     fs: watch.env.fs,
     onResponse: () => written.resolve(),
@@ -90,7 +89,7 @@ test('a thread that never yields is named only once it has stopped writing', asy
   for (let i = 0; i < 5; i++) {
     await written.promise;
     await env.time.advance(4000);
-    written = deferred();
+    written = Promise.withResolvers();
     Atomics.add(asked, 0, 1);
     Atomics.notify(asked, 0);
   }
@@ -112,7 +111,7 @@ test("a thread's hung call is named by the watch of its parent", async () => {
       watch.env.fs.syncDirectory(path);
       env.time.advance(10_000).then(() => respond('done'));
     }, watch);`;
-  const response = deferred<string>();
+  const response = Promise.withResolvers<string>();
   const thread = startThread<string, string>(new URL(`data:text/javascript,${encodeURIComponent(code)}`), {
     fs: watch.env.fs,
     onResponse: (text) => response.resolve(text),

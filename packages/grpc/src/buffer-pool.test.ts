@@ -2,7 +2,7 @@
 // has been written to the socket.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { deferred, seededRandom } from '@distrokv/base';
+import { seededRandom } from '@distrokv/base';
 import { MemoryNetwork, SimulatedTime, type Env, type Socket, createMemoryEnv, createNodeEnv } from '@distrokv/env';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { type Channel, Encoded, type ServerStream, createChannel, createServer, framed } from './index.ts';
@@ -111,7 +111,7 @@ if (!isSampled)
     const seen = new Set<ArrayBufferLike>();
     const server = createServer({ env: trackBuffers(env, seen) });
     const calls: ServerStream<pb.RangeRequest, pb.RangeResponse | Encoded>[] = [];
-    const all = deferred<void>();
+    const all = Promise.withResolvers<void>();
     server.addService(Echo, {
       async spread(_, call) {
         if (calls.push(call) === READERS)

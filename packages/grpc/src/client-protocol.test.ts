@@ -22,7 +22,7 @@ function channelTo(t: TestContext, onStream: (stream: ServerHttp2Stream, headers
   const server = createServer();
   server.on('stream', (stream, headers) => {
     stream.on('error', () => undefined);
-    onStream(stream, headers);
+    onStream(stream as ServerHttp2Stream, headers);
   });
   return channelToServer(t, server);
 }

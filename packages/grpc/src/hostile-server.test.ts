@@ -64,7 +64,7 @@ async function hostileServer(
     socket.on('error', () => undefined).on('end', () => socket.destroy());
     socket.on('data', (bytes) => {
       if (requestSeen) return;
-      seen = Buffer.concat([seen, bytes]);
+      seen = Buffer.concat([seen, bytes as Buffer]);
       for (let at = PREFACE_BYTES; at + 9 <= seen.length; at += 9 + seen.readUIntBE(at, 3)) {
         if (seen[at + 3] !== HEADERS) continue;
         requestSeen = true;

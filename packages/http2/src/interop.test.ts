@@ -131,7 +131,7 @@ describe('this client with a node:http2 server', () => {
     const server = http2.createServer({
       settings: { maxConcurrentStreams: 7, initialWindowSize: 1000, headerTableSize: 300, maxFrameSize: 20_000 },
     });
-    server.on('stream', (stream, list) => {
+    server.on('stream', (stream: http2.ServerHttp2Stream, list) => {
       const parts: Buffer[] = [];
       stream.on('data', (part: Buffer) => parts.push(part));
       stream.on('error', () => undefined);

@@ -3,7 +3,7 @@
 // Writers in the same process that contend for a key queue up locally, because running them concurrently would only
 // cause conflicts. Conflicts with other processes are retried with jittered exponential backoff, until a time budget is
 // used up.
-import { deferred, hex } from '@distrokv/base';
+import { hex } from '@distrokv/base';
 import { KvError, isPassing } from './errors.ts';
 import type { Session } from './session.ts';
 
@@ -62,7 +62,7 @@ export class ConflictRetries implements Disposable {
     this.#unlock();
     const id = hex(key);
     const { tail: predecessor, waiters = new Set<() => void>() } = turns.get(id) ?? {};
-    const released = deferred<void>();
+    const released = Promise.withResolvers<void>();
     const tail = predecessor === undefined ? released.promise : predecessor.then(() => released.promise);
     turns.set(id, { tail, waiters });
     this.#key = id;

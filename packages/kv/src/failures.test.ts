@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'node:test';
-import { compareBytes, deferred, utf8 } from '@distrokv/base';
+import { compareBytes, utf8 } from '@distrokv/base';
 import { type Client, ClientError, type WatchOptions } from '@distrokv/client';
 import { type MemoryEnv, createMemoryEnv } from '@distrokv/env';
 import { etcdserverpb as pb, mvccpb } from '@distrokv/proto';
@@ -193,7 +193,7 @@ test('a live map is stale while disconnected, and reloads if the events that it 
 test('a live map reloads when the store is rolled back', async () => {
   const env = createMemoryEnv({ seed: 1 });
   let [revision, stored] = [9, [pair('a', 'old', 3), pair('b', 'old', 9)]];
-  const restored = deferred<void>();
+  const restored = Promise.withResolvers<void>();
   const kv = storeOver(
     {
       get: async () => pb.RangeResponse.create({ header: header(revision), kvs: stored, count: stored.length }),
@@ -237,7 +237,7 @@ test('a list retries with smaller pages after a page times out', async () => {
 });
 
 test('an update waits for earlier updates of the same key, unless its signal aborts', async () => {
-  const [requests, response] = [deferred<void>(), deferred<pb.TxnResponse>()];
+  const [requests, response] = [Promise.withResolvers<void>(), Promise.withResolvers<pb.TxnResponse>()];
   const kv = storeOver({
     get: async () => pb.RangeResponse.create({ header: header(1) }),
     txn: () => {

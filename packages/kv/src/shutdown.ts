@@ -7,7 +7,6 @@
 //
 // At the deadline, `overdue` tells the work to stop. The first two phases then get one more second, and so does the third.
 // If any work or call has not ended by then, no lock is released, because it may depend on any of them.
-import { type Deferred, deferred } from '@distrokv/base';
 import { type Env, type Timer, allowManyListeners } from '@distrokv/env';
 import { CancelScope } from './cancel-scope.ts';
 import { KvError } from './errors.ts';
@@ -21,7 +20,7 @@ const PROBE_INTERVAL_MS = 1000;
 /** Counts the operations in progress. */
 class WaitGroup {
   #count = 0;
-  #idle: Deferred<void> | undefined;
+  #idle: PromiseWithResolvers<void> | undefined;
 
   get isIdle(): boolean {
     return this.#count === 0;
@@ -50,7 +49,7 @@ class WaitGroup {
   };
 
   async whenIdle(): Promise<void> {
-    if (!this.isIdle) await (this.#idle ??= deferred<void>()).promise;
+    if (!this.isIdle) await (this.#idle ??= Promise.withResolvers<void>()).promise;
   }
 }
 

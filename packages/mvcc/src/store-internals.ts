@@ -1,5 +1,5 @@
 // Read access to the indexes and caches of a store, for the simulator, which compares them with the keys.
-import { type Deferred, type Revision, deferred } from '@distrokv/base';
+import { type Revision } from '@distrokv/base';
 import type { KeyMetadataCache } from './apply/key-metadata-cache.ts';
 import type { PrefixQuota } from './quotas/prefix-quota.ts';
 import { readQuotas } from './quotas/records.ts';
@@ -14,7 +14,7 @@ export class StoreInternals {
   readonly openedAt: Revision;
   /** Whether a log entry is partly applied. Memory and the engine agree only between entries. */
   isEntryOpen = false;
-  #entryEnd: Deferred<void> | undefined;
+  #entryEnd: PromiseWithResolvers<void> | undefined;
 
   constructor(spaces: StoreKeyspaces, metadataCache: KeyMetadataCache, turnover: Turnover, openedAt: Revision) {
     this.spaces = spaces;
@@ -30,7 +30,7 @@ export class StoreInternals {
 
   /** Resolves at the next commit. Another entry may have begun by the time the caller resumes. */
   entryEnd(): Promise<void> {
-    return (this.#entryEnd ??= deferred()).promise;
+    return (this.#entryEnd ??= Promise.withResolvers()).promise;
   }
 
   endEntry(): void {

@@ -1,7 +1,6 @@
 // Tests that no store starts empty beside its backup, and that a sole member can restore itself.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { FsError } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { BackupPlace } from './common/backup-target.ts';
@@ -79,7 +78,7 @@ test('a store that was created without its backup settings is refused beside a b
   const before = await t.names();
   await t.create('n2');
   await assert.rejects(t.start({ restores }, 'n2'), { code: 'invalid-config', message: /holds the backup of another store/ });
-  const answers = deferred<void>();
+  const answers = Promise.withResolvers<void>();
   await t.start({ place: t.intercepted(() => answers.promise) }, 'n2');
   answers.resolve();
   await t.advance(10_000);
@@ -98,7 +97,7 @@ test('without its key, neither a store nor its restored successor writes to an e
   const before = await t.names();
   await assert.rejects(t.start({}, 'n2'), refused);
   // A store that has data must start while its target is away, and is found out later.
-  const answers = deferred<void>();
+  const answers = Promise.withResolvers<void>();
   await t.start({ place: t.intercepted(() => answers.promise) });
   await t.put('secret');
   answers.resolve();
@@ -167,7 +166,7 @@ slowTest('a restore that loses power at any change starts again, and is never ta
   for (let calls = 1, hasCrashed = true; hasCrashed; calls++) {
     const name = `m${calls}`;
     const machine = t.members.machine(name);
-    const crashed = deferred<boolean>();
+    const crashed = Promise.withResolvers<boolean>();
     machine.disk.crashAtChange(calls, () => crashed.resolve(true));
     const starting = t.members.start(name, `http://${name}:2380`, `${name}=http://${name}:2380`, { backup });
     const started = starting.then(
@@ -197,7 +196,7 @@ function startMember(t: BackupFixture, name: string, place = t.target, settings:
 
 test('a cluster is not created beside a backup, but members may start late, or rejoin', async () => {
   const t = new BackupFixture();
-  const listed = deferred<void>();
+  const listed = Promise.withResolvers<void>();
   // This member learns that all are empty, and sees the target only when the others have begun their backup.
   const slow = t.intercepted(() => listed.promise);
   const servers = await t.waitFor(Promise.all([startMember(t, 'a'), startMember(t, 'b'), startMember(t, 'c', slow)]));

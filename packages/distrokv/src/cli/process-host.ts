@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { fstatSync, writeSync } from 'node:fs';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { isatty } from 'node:tty';
-import { deferred } from '@distrokv/base';
 import { STOP_PATIENCE } from './command-env.ts';
 import { gcFlags } from './runtime/gc-flags.ts';
 import { endProcess } from './end-process.ts';
@@ -41,7 +40,7 @@ export interface ProcessHost extends Host {
 export function createProcessHost(): ProcessHost {
   if (isDetachedFromTerminal()) process.on('SIGHUP', () => {});
   let isServer = false;
-  const stopRequested = deferred<void>();
+  const stopRequested = Promise.withResolvers<void>();
   const onOutputError = (error: NodeJS.ErrnoException): void => {
     if (isServer) return;
     // The reader closed the pipe, as `head` does. That needs no message, but the command may not have done its work.

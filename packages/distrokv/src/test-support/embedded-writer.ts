@@ -10,4 +10,4 @@ for (let n = 1; n <= Number(count); n++) {
   process.send?.(n);
 }
 // The store is deliberately left open: it must not keep the process alive.
-process.disconnect();
+process.disconnect?.();

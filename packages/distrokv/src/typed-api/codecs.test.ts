@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import {
   type Codec,
   type Job,
@@ -17,7 +16,7 @@ import {
   text,
   tuple,
 } from '@distrokv/kv';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { setUp } from '../test-support/store-fixture.ts';
 import { slowTest } from '../test-support/tier.ts';
@@ -357,7 +356,7 @@ test('whatever another process makes of a counter meanwhile, an increment keeps 
     return results.map(({ status }) => status === 'fulfilled');
   };
   const number = fc.oneof(fc.integer({ min: -30, max: 30 }), fc.integer({ min: -2500, max: 2500 }));
-  for (const [counts, amounts] of fc.sample(
+  for (const [counts, amounts] of await fc.sample(
     fc.tuple(fc.array(number, { minLength: 4, maxLength: 4 }), fc.array(number, { minLength: 1, maxLength: 3 })),
     { seed: 1, numRuns: 150 },
   )) {
@@ -399,7 +398,7 @@ test('slow transactions that end together all decrement a bounded counter', asyn
   const { kv, advance } = await setUp(t);
   const stock = kv.space('c/', json(z.int().min(0)));
   await stock.set('n', 100);
-  const paid = deferred<void>();
+  const paid = Promise.withResolvers<void>();
   const orders = [1, 2, 3].map((amount) => stock.transaction((tx) => paid.promise.then(() => tx.increment('n', -amount))));
   await advance(11_000);
   paid.resolve();

@@ -2,7 +2,6 @@
 // `close` on a full or unreachable store. A real member runs in memory, and time is simulated.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { type Client, ClientError } from '@distrokv/client';
 import { type Claim, type KvError, type Lock, type Store, text } from '@distrokv/kv';
 import { type Fixture, setUp, track } from '../test-support/store-fixture.ts';
@@ -42,7 +41,7 @@ for (const [fault, inject] of Object.entries(thirdParty)) {
 
   test(`once: when its ${fault}, no waiter starts the job beside the running one`, async (t) => {
     const { kv, admin, until, count } = await setUp(t);
-    const [running, finish] = [[] as Claim[], deferred<void>()];
+    const [running, finish] = [[] as Claim[], Promise.withResolvers<void>()];
     const calls = [1, 2, 3, 4].map(() =>
       track(
         kv.once(

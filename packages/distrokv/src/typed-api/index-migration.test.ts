@@ -4,7 +4,7 @@ import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { type Deferred, deferred, utf8 } from '@distrokv/base';
+import { utf8 } from '@distrokv/base';
 import { type IndexDefinition, type MigrateProgress, type Space, bytes, indexed, json } from '@distrokv/kv';
 import { quotapb } from '@distrokv/proto';
 import { CLEAN, INDEXES, type User, bypass, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
@@ -222,7 +222,7 @@ test('a dry run names every record at fault, and neither it nor a rewrite that m
 });
 
 test('the previous version waits for a running migration, and neither its writes nor its start undo it', async (t) => {
-  let gate: Deferred<void> | undefined;
+  let gate: PromiseWithResolvers<void> | undefined;
   let isHolding = false;
   const { users, plain, until, count } = await setUpUsers(t, async (path, send) => {
     // This holds up the migration's second scan.
@@ -234,7 +234,7 @@ test('the previous version waits for a running migration, and neither its writes
   });
   await fill(users, 150);
   const next = indexed(plain, { version: 2, indexes: RANKED });
-  const migration = track(next.migrate({ onProgress: afterBatch(() => void (gate ??= deferred())) }));
+  const migration = track(next.migrate({ onProgress: afterBatch(() => void (gate ??= Promise.withResolvers())) }));
   await until(() => isHolding);
   const calls = [users.set('1', user('old')), users.migrate(), users.transaction(async (tx) => tx.delete('1000'))];
   const tracked = calls.map(track);

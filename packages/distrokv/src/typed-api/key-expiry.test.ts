@@ -1,7 +1,7 @@
 // Tests the timing of TTLs with real members in simulated time: exactness, restarts, stalls and mass expiry.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred, utf8 } from '@distrokv/base';
+import { utf8 } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
 import { type Env, SimulatedTime, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { type Pair, type Store, type TtlClock, storeOn, text } from '@distrokv/kv';
@@ -53,7 +53,7 @@ class World {
 
   /** Makes every disk operation of the embedded store hang until the returned function is called. */
   stallDisk(): () => void {
-    const stall = deferred<void>();
+    const stall = Promise.withResolvers<void>();
     this.#disk.fs.delayBy(() => stall.promise);
     return () => stall.resolve();
   }

@@ -1,7 +1,7 @@
 // The order of a store's concurrent writes to one key. The sweep in the simulator checks each call against each failure.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred, forceYields, utf8 } from '@distrokv/base';
+import { forceYields, utf8 } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { type KvError, PermanentError, type Store, bytes, connect, text } from '@distrokv/kv';
 import { NumberedWrite, REFUSAL_MARKERS, etcdserverpb as pb } from '@distrokv/proto';
@@ -145,7 +145,7 @@ test('a cancelled write that arrives late overwrites no later one, and holds up 
     transaction: (kv, call) => kv.transaction(async (tx) => tx.set('a', 'late'), call),
   };
   for (const [name, write] of Object.entries(abandoned)) {
-    const [cancellation, cancelled, mayBar] = [new AbortController(), deferred<void>(), deferred<void>()];
+    const [cancellation, cancelled, mayBar] = [new AbortController(), Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     let [holds, isOther, arrive] = [false, false, (): Promise<unknown> => Promise.resolve()];
     const { kv } = await setUp(t, (path, send) => {
       if (path.endsWith('/ResolveWrite')) return mayBar.promise.then(() => send());

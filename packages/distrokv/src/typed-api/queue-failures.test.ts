@@ -2,7 +2,6 @@
 // `job-failures` and tests/sdk/queue-failures.test.ts kill leaders.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { type FailedAttempt, type Job, type KvError, PermanentError, PostponeError, type WorkOptions, json, text } from '@distrokv/kv';
 import { setUp, track } from '../test-support/store-fixture.ts';
@@ -71,7 +70,7 @@ test('the last attempt of a job that a follow-up has replaced is not reported as
 
 test('close waits for onFailure, which can still write, but no job does', async (t) => {
   const { kv, until, advance, count } = await setUp(t);
-  const [queue, gate] = [kv.queue('q', text), deferred<void>()];
+  const [queue, gate] = [kv.queue('q', text), Promise.withResolvers<void>()];
   for (const value of ['a', 'b']) await queue.send(value);
   queue.work(() => Promise.reject(new Error('no')), {
     attempts: 1,
@@ -116,7 +115,7 @@ for (const [isStored, meanwhile, expected] of [
 ] as const)
   for (const attempts of [1, 2])
     test(`a failure with ${attempts - 1} attempts left whose ${isStored ? 'response' : 'request'} is lost is ${expected} after [${meanwhile.join()}]`, async (t) => {
-      const loss = deferred<void>();
+      const loss = Promise.withResolvers<void>();
       let step: 'running' | 'failed' | 'sent' = 'running';
       const { kv, admin, connect, until, advance, warnings, disconnect, reconnect } = await setUp(t, async (path, send) => {
         if (step !== 'failed' || !path.endsWith('/Txn')) return send();

@@ -1,7 +1,6 @@
 // What a group does when its running job is cancelled, on a real member in memory with simulated time.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { type Job, type Queue, text } from '@distrokv/kv';
 import { type Fixture, type Interceptor, setUp } from '../test-support/store-fixture.ts';
 
@@ -27,7 +26,7 @@ async function runFirst(t: TestContext, handler: (job: Job, queue: Queue<string>
 
 test('a cancelled handler is told at once, and only its own group waits until it has ended', async (t) => {
   let signal: AbortSignal | undefined;
-  const cleanup = deferred<void>();
+  const cleanup = Promise.withResolvers<void>();
   const { other, started, until, advance, count, warnings } = await runFirst(t, (job) => {
     ({ signal } = job);
     return cleanup.promise;
@@ -56,7 +55,7 @@ test('a full store refuses to cancel the running job of a group, and names the w
 
 test('no worker starts the next job while a cancelled handler runs, however long that ignores its signal', async (t) => {
   let first: Job | undefined;
-  const end = deferred<void>();
+  const end = Promise.withResolvers<void>();
   const { other, started, until, advance, count } = await runFirst(t, (job) => {
     first = job;
     return end.promise;
@@ -77,7 +76,7 @@ test('no worker starts the next job while a cancelled handler runs, however long
 for (const event of ['times out', 'is cut off', 'is stopping'] as const)
   test(`a group goes on after a cancellation if the worker ${event}`, async (t) => {
     const { kv, connect, until, advance, disconnect } = await setUp(t);
-    const [other, started, stop, end] = [connect().queue('q', text), [] as string[], new AbortController(), deferred<void>()];
+    const [other, started, stop, end] = [connect().queue('q', text), [] as string[], new AbortController(), Promise.withResolvers<void>()];
     t.after(() => end.resolve());
     for (const id of ['a1', 'a2', 'b1']) await other.send(id, { group: id[0], id });
     const options = { concurrency: 2, ttl: '5s', signal: stop.signal, ...(event === 'times out' && { timeout: '5s' as const }) } as const;
@@ -111,7 +110,7 @@ test('a job that is claimed between the read and the write of its cancellation h
 });
 
 test('a job that is cancelled while the response to its claim is on its way does not start', async (t) => {
-  const response = deferred<void>();
+  const response = Promise.withResolvers<void>();
   let claims = 0;
   const { other, started, until, count, advance } = await runFirst(
     t,
@@ -134,7 +133,7 @@ test('a worker that reloads its view stops the cancelled handler, and no other',
   const { kv, connect, admin, until, advance, disconnect, reconnect } = await setUp(t);
   const [other, signals] = [connect().queue('q', text), new Map<string, AbortSignal>()];
   for (const id of ['a1', 'a2', 'b1']) await other.send(id, { group: id[0], id });
-  const end = deferred<void>();
+  const end = Promise.withResolvers<void>();
   kv.queue('q', text).work((id, job) => signals.set(id, job.signal) && end.promise, { concurrency: 4 });
   await until(() => signals.size === 2);
   disconnect();

@@ -2,7 +2,7 @@
 // servers, and packages/sim/src/sweep/group-failures.test.ts those with failures.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { deferred, fromUtf8, utf8 } from '@distrokv/base';
+import { fromUtf8, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/client';
 import { GrpcError } from '@distrokv/grpc';
 import { KvError, PermanentError, PostponeError, type Queue, type SendOptions, text } from '@distrokv/kv';
@@ -34,7 +34,7 @@ const group = 'a';
 
 test('a group runs one job at a time, beside other groups and jobs without one', async (t) => {
   const { queue, connect, until, advance, untilEmpty } = await setUpGroups(t);
-  const [started, gate] = [[] as string[], deferred<void>()];
+  const [started, gate] = [[] as string[], Promise.withResolvers<void>()];
   for (const each of [queue, connect().queue('q', text)]) each.work((value) => started.push(value) && gate.promise, { concurrency: 5 });
   const ids: string[] = [];
   for (const value of ['a1', 'a2', 'b1', 'b2']) ids.push(await queue.send(value, { group: value[0] }));
@@ -221,7 +221,7 @@ test('any string names a group of its own', async (t) => {
   const { queue, admin, until, untilEmpty } = await setUpGroups(t);
   const names = ['a', 'a/b', 'a%2Fb', 'a%252Fb', '/', '%', '%zz', '\n', '\0', '\ufeffa', 'é🙂', '$&', 'first', '/'.repeat(256)];
   for (const name of names) for (const n of [1, 2]) await queue.send(name, { group: name, id: `${n}/${names.indexOf(name)}/x` });
-  const [running, gate] = [new Set<string>(), deferred<void>()];
+  const [running, gate] = [new Set<string>(), Promise.withResolvers<void>()];
   queue.work((name) => running.add(name) && gate.promise, { concurrency: 100 });
   await until(() => running.size === names.length);
   const listed = await queue.list('running').toArray();
@@ -284,7 +284,7 @@ test('a worker reads its groups again if the history is compacted while it start
 });
 
 test('a claim that succeeds in a restored store does not start a job whose predecessor has returned', async (t) => {
-  const [restored, reloading] = [deferred<void>(), deferred<void>()];
+  const [restored, reloading] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const started: string[] = [];
   let txnsAfterStart = 0;
   const { kv, admin, restart, until, advance, count } = await setUp(t, async (path, send) => {

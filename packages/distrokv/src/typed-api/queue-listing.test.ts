@@ -1,7 +1,6 @@
 // Pages and groups in the listings and counts of a queue, and the age of its oldest job, on a real member with simulated time.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { CursorError, type JobState, type JobStatus, type PagedListing, PermanentError, type Queue, text } from '@distrokv/kv';
 import { type Fixture, setUp } from '../test-support/store-fixture.ts';
 
@@ -11,7 +10,7 @@ const GROUPS = ['a', 'a/b', 'a%2Fb'];
 
 /** Leaves jobs in every state and lane. The value of a job says what its handler does. */
 async function setUpJobs(t: TestContext): Promise<Fixture & { readonly queue: Queue<string> }> {
-  const gate = deferred<void>();
+  const gate = Promise.withResolvers<void>();
   t.after(() => gate.resolve());
   const fixture = await setUp(t);
   const queue = fixture.kv.queue('q', text);
@@ -97,7 +96,7 @@ test('the age is that of the oldest waiting job in any lane, from the time at wh
   const queue = kv.queue('q', text);
   const ageInMinutes = async (): Promise<number> => Math.round((await queue.oldestWaitingMs()) / 60_000);
   assert.equal(await queue.oldestWaitingMs(), 0);
-  const [gate, first] = [deferred<void>(), await queue.send('runs')];
+  const [gate, first] = [Promise.withResolvers<void>(), await queue.send('runs')];
   queue.work(() => gate.promise);
   await until(async () => (await queue.get(first))?.state === 'running');
   const delayed = await queue.send('delayed', { delay: '3m', priority: 5 });

@@ -1,7 +1,6 @@
 // Jobs that are replaced again and again, as in a debounce. queue.test.ts has the single replacement.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { PermanentError, type SendOptions, text } from '@distrokv/kv';
 import { setUp } from '../test-support/store-fixture.ts';
@@ -29,7 +28,7 @@ test('runs that fail under steady follow-ups are reported, until one succeeds', 
 
 test('a transaction follows up a running job, or rejects and writes nothing', async (t) => {
   const { kv, until, count } = await setUp(t);
-  const [queue, runs, mayEnd] = [kv.queue('q', text), [] as string[], deferred<void>()];
+  const [queue, runs, mayEnd] = [kv.queue('q', text), [] as string[], Promise.withResolvers<void>()];
   const save = (value: string, options: SendOptions): Promise<void> =>
     kv.transaction(async (tx) => {
       tx.set('page', value);
@@ -88,7 +87,7 @@ slowTest('maxDelay ends a steady debounce, and counts anew once the job has star
   const queue = kv.queue('q', text);
   // The clock also follows real time, so the delays are far longer than the test runs.
   const [unitMs, slow] = [120_000, { ...FOLLOW_UP, delay: '10m', maxDelay: '20m' } as const];
-  const [runs, mayEnd] = [[] as string[], deferred<void>()];
+  const [runs, mayEnd] = [[] as string[], Promise.withResolvers<void>()];
   queue.work((value, { attempt }) => runs.push(`${value} ${attempt}`) && mayEnd.promise);
   for (const run of [1, 2]) {
     const startMs = now();

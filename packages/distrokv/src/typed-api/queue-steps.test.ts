@@ -2,7 +2,7 @@
 // tests/sdk/queue-steps.test.ts kill workers and leaders.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { deferred, fromUtf8 } from '@distrokv/base';
+import { fromUtf8 } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { KvError, PermanentError, PostponeError, StepError, type StepJob, json, text } from '@distrokv/kv';
 import { type Fixture, type Interceptor, setUp } from '../test-support/store-fixture.ts';
@@ -251,7 +251,7 @@ test('a handle without the option neither runs nor replaces a job with steps, an
 
 test('a cancelled run cannot store a step for the job that takes its ID', async (t) => {
   const { kv, queue, effects, untilState, until, count } = await setUpQueue(t);
-  const stalled = deferred<void>();
+  const stalled = Promise.withResolvers<void>();
   queue.work(
     async (value, job) => {
       await job.step('a', async () => {

@@ -2,7 +2,7 @@
 // that need real servers or processes.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { deferred, fromUtf8, utf8 } from '@distrokv/base';
+import { fromUtf8, utf8 } from '@distrokv/base';
 import { ClientError } from '@distrokv/client';
 import { GrpcError } from '@distrokv/grpc';
 import { type Job, type JobState, PermanentError, PostponeError, type Queue, json, text } from '@distrokv/kv';
@@ -247,7 +247,7 @@ test('a job that has crashed three times beside others runs alone, across queues
   const { kv, queue, admin, advance, until, untilEmpty } = await setUpQueue(t);
   const other = kv.queue('other', text);
   const events: string[] = [];
-  const finishFirst = deferred<void>();
+  const finishFirst = Promise.withResolvers<void>();
   other.work((value) => events.push(value) === 1 && finishFirst.promise, { concurrency: 2 });
   await other.send('first');
   await until(() => events.length === 1);
@@ -276,7 +276,7 @@ test('other queues get a turn between isolated jobs', async (t) => {
   for (let i = 0; i < 3; i++) await admin.put(`q/tries/${await queue.send('suspect')}`, '{"attempt":1,"crashes":2,"alone":false}');
   const other = kv.queue('other', text);
   const ran: string[] = [];
-  const finish = deferred<void>();
+  const finish = Promise.withResolvers<void>();
   other.work((value) => ran.push(value));
   queue.work((value) => ran.push(value) === 1 && finish.promise, { concurrency: 3 });
   await until(() => ran.length === 1);
@@ -347,7 +347,7 @@ test('send reports or replaces a duplicate, also of a generated ID, and takes a 
   for (const value of ['c', 'd']) await queue.send(value, { id, delay, onDuplicate: 'replace' });
   const job = await queue.get(id);
   assert.deepEqual([job?.value, job?.due, (await queue.counts()).waiting], ['d', delay, 0]);
-  const finish = deferred<void>();
+  const finish = Promise.withResolvers<void>();
   queue.work((value) => (value === 'fails' ? assert.fail() : finish.promise), { attempts: 1 });
   await queue.send('fails', { id, delay: new Date(0), onDuplicate: 'replace' });
   await untilState(id, 'dead');
@@ -409,7 +409,7 @@ for (const ending of ['returns', 'throws', 'is postponed', 'loses its worker'] a
     const { kv, admin, until, advance, count } = await setUp(t);
     const queue = kv.queue('q', text);
     const send = (value: string): Promise<string> => queue.send(value, { id: 'page', delay: '5s', onDuplicate: 'replace', followUp: true });
-    const [runs, mayEnd] = [[] as string[], deferred<void>()];
+    const [runs, mayEnd] = [[] as string[], Promise.withResolvers<void>()];
     const handler = async (value: string, { attempt }: Job): Promise<void> => {
       if (runs.push(`${value} ${attempt}`) > 1) return;
       await mayEnd.promise;

@@ -1,7 +1,6 @@
 // `register`, mostly in simulated time. tests/sdk/register.test.ts has real servers and processes.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { connect, indexed, json, register, text } from '../index.ts';
 import { startRealServer } from '../test-support/real-server.ts';
 import { memoryCluster, memoryStore } from '../testing/index.ts';
@@ -33,7 +32,7 @@ test('close ends a registration only after the running work', async () => {
   await using cluster = await memoryCluster(1);
   const [kv, other] = [cluster.connect(), cluster.connect()];
   const registration = await register(kv, 'a', 'up');
-  const work = deferred<void>();
+  const work = Promise.withResolvers<void>();
   const ends = [kv.transaction(() => work.promise), kv.close()];
   await registration.update('draining');
   assert.equal(await other.get('a'), 'draining');

@@ -1,7 +1,6 @@
 // What `close` finishes and releases, and that deadlines and signals hold when the server does not respond.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { type Claim, text } from '@distrokv/kv';
 import { setUp, track } from '../test-support/store-fixture.ts';
 
@@ -29,7 +28,7 @@ test('close finishes the calls that it has accepted, and rejects later ones', as
 
 test('a running `once` job or transaction keeps its lock and can use the store while it closes', async (t) => {
   const { kv, advance, until, count } = await setUp(t);
-  const finish = deferred<void>();
+  const finish = Promise.withResolvers<void>();
   const work = async (): Promise<void> => {
     await finish.promise;
     await kv.increment('n');

@@ -8,7 +8,7 @@ import { runInNewContext } from 'node:vm';
 import { type Codec, SchemaError, type StandardSchemaV1, indexed, json, strict, text } from '@distrokv/kv';
 import { type } from 'arktype';
 import { Decimal } from 'decimal.js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as v from 'valibot';
 import { z } from 'zod';
 import { setUp } from '../test-support/store-fixture.ts';
@@ -135,7 +135,7 @@ test('strict rejects an output that would not read back equal', () => {
   assertRejects(() => strict(z.unknown()).encode({ a: [Number.NaN] }), SchemaError, /the Number in "a.0"/);
 });
 
-test('strict with cbor keeps any plain data, and with json rejects what it cannot keep', () => {
+test('strict with cbor keeps any plain data, and with json rejects what it cannot keep', async () => {
   const values = fc.anything({
     withBigInt: true,
     withMap: true,
@@ -144,7 +144,7 @@ test('strict with cbor keeps any plain data, and with json rejects what it canno
     values: [fc.string(), fc.integer(), fc.constant(null), fc.date({ min: new Date(0), max: new Date(2 ** 42), noInvalidDate: true })],
   });
   for (const [i, format] of FORMATS.entries())
-    for (const value of fc.sample(values, { seed: 1, numRuns: 300 })) {
+    for (const value of await fc.sample(values, { seed: 1, numRuns: 300 })) {
       const codec = strict(z.unknown(), { format });
       try {
         assert.deepEqual(codec.decode(codec.encode(value)), value);

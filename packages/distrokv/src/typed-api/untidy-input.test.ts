@@ -7,7 +7,7 @@ import { inspect, isDeepStrictEqual } from 'node:util';
 import { runInThisContext } from 'node:vm';
 import { type Codec, SchemaError, type StandardSchemaV1, json, strict } from '@distrokv/kv';
 import { type } from 'arktype';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as v from 'valibot';
 import { z } from 'zod';
 
@@ -93,10 +93,10 @@ function assertStoredOrBad(codec: Codec<unknown>, value: unknown, expected: unkn
   assert.equal(inspect(codec.decode(codec.encode(value))), inspect(expected), message);
 }
 
-test('untidy input is stored in its tidy form, or is a SchemaError, whichever way it is encoded', () => {
+test('untidy input is stored in its tidy form, or is a SchemaError, whichever way it is encoded', async () => {
   const rows = [...ZOD_FIELDS.map(([a, values]) => [z.object({ a }), values] as const), ...OTHER_SCHEMAS];
   for (const [i, [schema, values]] of rows.entries())
-    for (const a of fc.sample(values, { seed: 124, numRuns: 60 })) {
+    for (const a of await fc.sample(values, { seed: 124, numRuns: 60 })) {
       const value = a === undefined ? {} : { a };
       const output = outputOf(schema, value);
       const expected = output && isDeepStrictEqual(outputOf(schema, output), output) ? output : undefined;
@@ -120,7 +120,7 @@ test('untidy input is stored in its tidy form, or is a SchemaError, whichever wa
     }
 });
 
-test('the spelling does not matter in a field that is renamed or converted', () => {
+test('the spelling does not matter in a field that is renamed or converted', async () => {
   const tidy = z.string().trim().toLowerCase();
   const renaming = z.codec(z.object({ e_mail: tidy }), z.object({ email: z.string() }), {
     decode: (stored) => ({ email: stored.e_mail }),
@@ -143,11 +143,11 @@ test('the spelling does not matter in a field that is renamed or converted', () 
     [z.string().transform((tags) => tags.split(',').map((tag) => tidy.parse(tag))), String, (word) => [word, 'b']],
   ];
   for (const [i, [schema, encode, valueOf]] of rows.entries())
-    for (const word of fc.sample(words, { seed: 124, numRuns: 60 }))
+    for (const word of await fc.sample(words, { seed: 124, numRuns: 60 }))
       assertStoredOrBad(codecOf(schema, encode), valueOf(word), schema.parse(encode(valueOf(word) as never)), `row ${i}`);
 });
 
-test('a mistake of the program is no SchemaError, however the input is spelled', () => {
+test('a mistake of the program is no SchemaError, however the input is spelled', async () => {
   const name = z.string().trim();
   const oneWay = z.object({ a: name.transform(String) });
   const promising = { '~standard': { version: 1, vendor: 'yup', validate: async (value: unknown) => ({ value }) } } as const;
@@ -191,7 +191,7 @@ test('a mistake of the program is no SchemaError, however the input is spelled',
     [z.object({ a: name.optional() }), () => ({}), /leaves out "a"/],
   ];
   for (const [schema, encode, message] of rows)
-    for (const word of fc.sample(words, { seed: 124, numRuns: 10 }))
+    for (const word of await fc.sample(words, { seed: 124, numRuns: 10 }))
       assert.throws(
         () => codecOf(schema, encode).encode({ a: `${word}A${word}` }),
         (error: Error) => error.constructor === TypeError && message.test(error.message),

@@ -1,7 +1,7 @@
 // Computes free disk space from statfs(2). Block counts are in units of `frsize`, while `bsize` is the preferred
 // transfer size. They are equal on most file systems, but Docker Desktop's shared directories report 4 KiB and 1 MiB.
 
-/** `frsize` is missing before libuv 1.52: Node 24.21 has it and Node 20 does not. */
+/** Node 26.15 reports `frsize`, and 26.0 does not. */
 interface FileSystemStats {
   readonly type: number;
   readonly bavail: number;

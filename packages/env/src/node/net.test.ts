@@ -8,7 +8,6 @@ import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
-import { deferred } from '@distrokv/base';
 import { createSelfSignedCertificate } from './certificates/self-signed.ts';
 import { nodeNetwork } from './net.ts';
 
@@ -41,7 +40,7 @@ test('each client of a Unix socket has an address of its own', async (t) => {
   t.after(() => rm(directory, { recursive: true }));
   const address = { host: `unix:${join(directory, 'clients.sock')}`, port: 0 };
   const remotes: string[] = [];
-  const accepted = deferred<void>();
+  const accepted = Promise.withResolvers<void>();
   const listener = await nodeNetwork.listen(address, (socket) => {
     if (remotes.push(socket.remote) === 2) accepted.resolve();
     socket.destroy();
@@ -93,7 +92,7 @@ for (const plainToo of [false, true])
   test(`a half-close ends a TLS handshake without a timeout, but not an established connection (plainToo: ${plainToo})`, async (t) => {
     const { cert, key } = createSelfSignedCertificate(['127.0.0.1'], 1, Date.now());
     const tls = { identity: { cert: Buffer.from(cert), key: Buffer.from(key) }, protocols: ['h2'] };
-    const [host, refused, ignore] = ['127.0.0.1', deferred<void>(), (): void => {}];
+    const [host, refused, ignore] = ['127.0.0.1', Promise.withResolvers<void>(), (): void => {}];
     const listener = await nodeNetwork.listen(
       { host, port: 0, tls, plainToo, onRefused: (_, error) => refused.reject(error) },
       (socket) => {

@@ -137,16 +137,8 @@ function pathOf(host: string): string | undefined {
   return path;
 }
 
-/** Other Node versions silently ignore the `reusePort` option. */
-const canReusePort = ((): boolean => {
-  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-  return major > 23 || (major === 23 && minor >= 1) || (major === 22 && minor >= 12);
-})();
-
 async function listen(options: ListenOptions, onConnection: (socket: Socket) => void): Promise<Listener> {
   const { host, port, tls, plainToo = false, onRefused, reusePort = false } = options;
-  if (reusePort && !canReusePort)
-    throw new NetError('os', `sharing a port (SO_REUSEPORT) requires Node 22.12 or later, but this is ${process.versions.node}`);
   const { server: primary, setTls } = tls === undefined ? plainServer(onConnection) : secureServer(tls, onRefused, onConnection);
   const inner = plainToo && tls !== undefined ? sniffingServer(primary, plainServer(onConnection).server) : primary;
   const admits = await connectionGuard(options);

@@ -7,5 +7,5 @@ export async function sha256({ fs }: Pick<Env, 'fs'>, bytes: Uint8Array): Promis
   const { createHash, webcrypto } = nodeCrypto();
   // The simulation cannot wait for a real thread, so it hashes synchronously.
   if (!fs.isHost) return createHash('sha256').update(bytes).digest();
-  return Buffer.from(await webcrypto.subtle.digest('SHA-256', bytes));
+  return Buffer.from(await webcrypto.subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>));
 }

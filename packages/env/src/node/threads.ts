@@ -1,7 +1,7 @@
 // A thin wrapper around `node:worker_threads`. The code that a thread runs is in a separate entry file (thread-entry.ts).
 // Node's modules are loaded lazily, because most processes never start a thread.
 import { getBuiltinModule } from 'node:process';
-import { type Deferred, assert, deferred, messageOf } from '@distrokv/base';
+import { assert, messageOf } from '@distrokv/base';
 import type { FileSystem } from '../env.ts';
 import { FileWatch, type Hang } from '../file-watch.ts';
 
@@ -65,11 +65,11 @@ export function startThread<Request, Response>(entry: URL, listener: ThreadListe
     hasEnded = true;
     listener.onCrash(`${reason}; check the limits on threads, memory and open files, and try again`);
   };
-  let hung: Deferred<void> | undefined;
+  let hung: PromiseWithResolvers<void> | undefined;
   worker.on('message', (message: Response | HangMessage) => {
     if (!isHangMessage(message)) return listener.onResponse(message);
     hung?.resolve();
-    if (message.threadHang && listener.fs) FileWatch.adopt(listener.fs, message.threadHang, (hung = deferred()).promise);
+    if (message.threadHang && listener.fs) FileWatch.adopt(listener.fs, message.threadHang, (hung = Promise.withResolvers()).promise);
   });
   worker.on('exit', () => hung?.resolve());
   worker.on('messageerror', (error) => crash(error.message));

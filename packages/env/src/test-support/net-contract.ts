@@ -1,7 +1,7 @@
 // The contract test suite that every implementation of `Network` must pass.
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
-import { concatBytes, deferred, type Deferred, fromUtf8, utf8 } from '@distrokv/base';
+import { concatBytes, fromUtf8, utf8 } from '@distrokv/base';
 import type { Env } from '../env.ts';
 import { NetError } from '../net-error.ts';
 import type { Listener, NetErrorCode, Socket } from '../net.ts';
@@ -12,8 +12,8 @@ type MakeEnv = (t: TestContext) => Env | Promise<Env>;
 class Endpoint {
   readonly socket: Socket;
   readonly received: Uint8Array[] = [];
-  readonly ended: Deferred<void> = deferred();
-  readonly closed: Deferred<Error | undefined> = deferred();
+  readonly ended: PromiseWithResolvers<void> = Promise.withResolvers();
+  readonly closed: PromiseWithResolvers<Error | undefined> = Promise.withResolvers();
   drains = 0;
   bytes = 0;
   #waiting: (() => void)[] = [];
@@ -57,7 +57,7 @@ interface Connected {
 }
 
 async function connected(t: TestContext, env: Env): Promise<Connected> {
-  const accepted = deferred<Endpoint>();
+  const accepted = Promise.withResolvers<Endpoint>();
   const listener = await env.net.listen({ host: '127.0.0.1', port: 0 }, (socket) => accepted.resolve(new Endpoint(socket)));
   const client = new Endpoint(await env.net.connect({ host: '127.0.0.1', port: listener.port }));
   const server = await accepted.promise;

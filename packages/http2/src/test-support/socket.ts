@@ -28,7 +28,7 @@ export function bindSocket<C extends Connection>(
     full = false;
     schedule();
   });
-  socket.on('data', (bytes) => connection.receive(bytes));
+  socket.on('data', (bytes: Buffer) => connection.receive(bytes));
   socket.on('end', () => connection.disconnected(undefined));
   socket.on('error', (error) => connection.disconnected(error.message));
   return connection;

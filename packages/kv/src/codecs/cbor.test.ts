@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hex, seededRandom } from '@distrokv/base';
 import { encode } from 'cborg/extended';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { cbor } from './cbor.ts';
 import { isEnclosed } from './codec.ts';
 import type { StandardSchemaV1 } from './standard-schema.ts';
@@ -48,10 +48,10 @@ test('a value that would not survive is rejected, and stored data cannot set a p
   for (const damaged of [[], [0xc1, 0x60], [0x82, 0x01], [0x01, 0x01]]) assert.throws(() => codec.decode(Uint8Array.from(damaged)));
 });
 
-test('any value of the supported types comes back equal', () => {
+test('any value of the supported types comes back equal', async () => {
   const all = { withBigInt: true, withDate: true, withMap: true, withSet: true, withTypedArray: true, stringUnit: 'binary' } as const;
   const isComparable = (value: unknown): boolean => !fc.stringify(value).includes('new Date(NaN)');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.anything(all).filter(isComparable), (value) => assert.deepEqual(roundTrip([value, '\uFEFFa']), [value, '\uFEFFa'])),
     { seed: 1, numRuns: 500 },
   );

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
 import { compareBytes, hex, utf8 } from '@distrokv/base';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bytes } from './bytes.ts';
 import { cbor } from './cbor.ts';
 import type { Codec } from './codec.ts';
@@ -14,9 +14,9 @@ import { type TuplePart, tuple } from './tuple.ts';
 
 const SEED = 23;
 
-test('text round-trips, including a byte order mark, and rejects invalid Unicode', () => {
+test('text round-trips, including a byte order mark, and rejects invalid Unicode', async () => {
   const strings = fc.string({ unit: 'binary' });
-  fc.assert(
+  await fc.assert(
     fc.property(strings, (value) => assert.equal(text.decode(text.encode(value)), value)),
     { seed: SEED },
   );
@@ -150,12 +150,12 @@ function compareTuples(a: readonly TuplePart[], b: readonly TuplePart[]): number
   return a.length - b.length;
 }
 
-test('tuples round-trip, and their encodings sort like their parts', () => {
-  fc.assert(
+test('tuples round-trip, and their encodings sort like their parts', async () => {
+  await fc.assert(
     fc.property(parts, (value) => assert.deepEqual(codec.decode(codec.encode(value)), value)),
     { seed: SEED, numRuns: 500 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(parts, parts, (a, b) => {
       assert.equal(Math.sign(compareBytes(codec.encode(a), codec.encode(b))), Math.sign(compareTuples(a, b)));
     }),
@@ -182,7 +182,7 @@ test('tuples match the FoundationDB encoding', () => {
   for (const [value, expected] of written) assert.equal(hex(codec.encode([value])), expected);
 });
 
-test('a key that is not a canonically encoded tuple is rejected', () => {
+test('a key that is not a canonically encoded tuple is rejected', async () => {
   const minusZero = Uint8Array.from(Buffer.from('217fffffffffffffff', 'hex'));
   for (const stored of [
     utf8('ada'),
@@ -195,7 +195,7 @@ test('a key that is not a canonically encoded tuple is rejected', () => {
     assert.throws(() => codec.decode(stored), TypeError, hex(stored));
   assert.throws(() => codec.encode([Number.NaN]), TypeError);
   assert.throws(() => codec.encode('ada' as never), TypeError);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 12 }), (stored) => {
       let read: TuplePart[];
       try {

@@ -6,7 +6,6 @@
 // as a batch, which shares a commit (`update`, `increment`) or is pipelined (`pipeline.ts`).
 //
 // A write to several keys joins the line of each. It does so in one step, so no two can wait for each other.
-import { deferred } from '@distrokv/base';
 import type { Client } from '@distrokv/client';
 import type { Env } from '@distrokv/env';
 import type { Call, Guard } from '../call.ts';
@@ -157,7 +156,7 @@ export class KeyOrder {
   /** Runs a write to distinct keys when it is first in the line of each. */
   async writeAll<A>(keys: readonly Uint8Array[], options: Call, send: () => Promise<A>): Promise<A> {
     this.#session.throwIfStopped(options.signal);
-    const ended = deferred<unknown>();
+    const ended = Promise.withResolvers<unknown>();
     const hold = async (): Promise<void> => {
       const failure = await ended.promise;
       if (failure !== undefined) throw failure as Error;

@@ -3,7 +3,6 @@
 // A view that merely lags offers only jobs whose turn has come (`group-lane.ts`). A restore, however, brings back jobs that the
 // view knows as done, and a claim can succeed in the restored store before the view has noticed that. A view that has seen the
 // claim reflects the store that granted it, and so knows whether the job is the first of its group there.
-import { type Deferred, deferred } from '@distrokv/base';
 import type { Timers } from '@distrokv/env';
 import type { ClaimedJob } from './job-claims.ts';
 import type { QueueView } from './queue-view.ts';
@@ -13,7 +12,7 @@ export class ClaimConfirmations {
   readonly #view: QueueView;
   readonly #stopping: AbortSignal;
   readonly #limitMs: number;
-  readonly #waiting = new Map<ClaimedJob, Deferred<void>>();
+  readonly #waiting = new Map<ClaimedJob, PromiseWithResolvers<void>>();
 
   /** The view ends when `stopping` aborts. It never sees a claim that a restore has undone, so a wait ends after `limitMs`. */
   constructor(timers: Timers, view: QueueView, stopping: AbortSignal, limitMs: number) {
@@ -27,7 +26,7 @@ export class ClaimConfirmations {
   /** Resolves to whether the view has seen the claim. */
   async confirm(job: ClaimedJob): Promise<boolean> {
     if (!this.#isDecided(job)) {
-      const decided = deferred<void>();
+      const decided = Promise.withResolvers<void>();
       const timer = this.#timers.after(this.#limitMs, () => decided.resolve());
       this.#waiting.set(job, decided);
       await decided.promise;

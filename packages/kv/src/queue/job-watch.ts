@@ -1,6 +1,5 @@
 // The one watch that all of a store's calls of `Queue.wait` on a queue share. A job that ends or moves deletes its `todo/`
 // key, so the watch asks only for those deletions, and receives no values.
-import { type Deferred, deferred } from '@distrokv/base';
 import type { QueueKeys } from '@distrokv/queue-store';
 import { CancelScope } from '../cancel-scope.ts';
 import { retryTransient } from '../coordination/retry.ts';
@@ -15,7 +14,7 @@ export interface JobInterest extends Disposable {
   changedAfter(revision: number): Promise<void>;
 }
 
-type Waiter = Deferred<void>;
+type Waiter = PromiseWithResolvers<void>;
 
 export function interestIn(session: Session, keys: QueueKeys, id: string): JobInterest {
   const byName = watches.get(session) ?? new Map<string, JobWatch>();
@@ -40,7 +39,7 @@ class JobWatch {
   }
 
   add(id: string): JobInterest {
-    const waiter = deferred<void>();
+    const waiter = Promise.withResolvers<void>();
     // The watch can fail while this caller is still reading.
     waiter.promise.catch(() => undefined);
     const others = this.#waiters.get(id) ?? new Set();

@@ -1,5 +1,4 @@
 // The `Job` object that a handler receives, for the duration of one attempt.
-import { type Deferred, deferred } from '@distrokv/base';
 import type { QueueKeys } from '@distrokv/queue-store';
 import { CancelScope } from '../cancel-scope.ts';
 import { registerClaim } from '../claims.ts';
@@ -24,7 +23,7 @@ export class RunningJob implements Disposable {
   #monitoring: Disposable | undefined;
   #hasEnded = false;
   /** Defined while the job's group waits for the handler to stop. */
-  #stopped: Deferred<void> | undefined;
+  #stopped: PromiseWithResolvers<void> | undefined;
   #timeoutError: KvError | undefined;
   #restartTimeout: (() => void) | undefined;
   /** The latest progress that has not been sent, and the loop that sends it. */
@@ -77,7 +76,7 @@ export class RunningJob implements Disposable {
   stop(): Promise<void> | undefined {
     if (this.#hasEnded) return undefined;
     this.#abortAsLost();
-    return (this.#stopped ??= deferred<void>()).promise;
+    return (this.#stopped ??= Promise.withResolvers<void>()).promise;
   }
 
   [Symbol.dispose](): void {

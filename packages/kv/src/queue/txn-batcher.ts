@@ -1,6 +1,5 @@
 // Sends the transactions that are submitted in one event-loop iteration as nested transactions of a single request.
 // Each keeps its own comparisons, so they succeed or fail independently, but they share a round trip and a log entry.
-import { type Deferred, deferred } from '@distrokv/base';
 import { ClientError, type etcdserverpb, isRefusal } from '@distrokv/client';
 import { isTransient } from '../coordination/retry.ts';
 import { nestedTxn } from '../coordination/txn-builders.ts';
@@ -19,7 +18,7 @@ export interface TxnResult {
 interface Submitted {
   readonly op: etcdserverpb.RequestOp;
   readonly hasPut: boolean;
-  readonly result: Deferred<TxnResult>;
+  readonly result: PromiseWithResolvers<TxnResult>;
 }
 
 export class TxnBatcher {
@@ -36,7 +35,7 @@ export class TxnBatcher {
    * Rejects like `Client.txn`. The transaction must be idempotent, and no two that are in flight may write the same key.
    */
   submit(txn: Partial<etcdserverpb.TxnRequest>): Promise<TxnResult> {
-    const result = deferred<TxnResult>();
+    const result = Promise.withResolvers<TxnResult>();
     const hasPut = txn.success?.some(({ request }) => request?.case === 'requestPut') === true;
     if (this.#submitted.push({ op: nestedTxn(txn), hasPut, result }) === 1) this.#session.env.timers.defer(() => this.#flush());
     return result.promise;

@@ -3,7 +3,6 @@
 // It uses the list-then-watch pattern: read the range at one revision, then apply the events after that revision. If
 // the watch cannot resume, because the history was compacted or the store was replaced, the map lists the range
 // again and reports the differences as changes.
-import { type Deferred, deferred } from '@distrokv/base';
 import { Backoff, interruptible } from '@distrokv/client';
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import { KvError } from '../errors.ts';
@@ -64,7 +63,7 @@ class LiveMap<V, K> implements Live<K, V> {
   /** The undelivered keys of each `changes` loop. */
   readonly #readers = new Set<Map<string, K>>();
   /** Resolves at the next change. */
-  #nextChange: Deferred<void> = deferred();
+  #nextChange: PromiseWithResolvers<void> = Promise.withResolvers();
 
   constructor(ns: Namespace<V, K>, range: Range, bounds: Bounds<K>) {
     this.#ns = ns;
@@ -166,7 +165,7 @@ class LiveMap<V, K> implements Live<K, V> {
   #advanceTo(revision: number): void {
     this.#revision = Math.max(this.#revision, revision);
     this.#nextChange.resolve();
-    this.#nextChange = deferred();
+    this.#nextChange = Promise.withResolvers();
   }
 
   /** Reads the store's revision, then requests progress notifications until the watch has reached it. */

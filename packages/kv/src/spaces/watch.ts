@@ -1,6 +1,5 @@
 // `Space.watch`: a typed stream of changes. The watch starts at the call rather than at the first iteration, so no
 // change in between is missed.
-import { deferred } from '@distrokv/base';
 import { interruptible } from '@distrokv/client';
 import type { etcdserverpb } from '@distrokv/proto';
 import { KvError, asKvError } from '../errors.ts';
@@ -27,7 +26,7 @@ export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watc
   const { signal } = options;
   session.throwIfNotAccepting(signal);
   const scope = new CancelScope(session.env.timers, session.closed, signal);
-  const ready = deferred<number>();
+  const ready = Promise.withResolvers<number>();
   const source = session.client.watch(key, {
     rangeEnd,
     ...start,

@@ -5,7 +5,7 @@
 // The thread starts with the first job, or shortly before it, and is then reused. A crash of the thread is fatal to the
 // engine, like a failed assertion. The exception is a thread that could not start for lack of file handles, which is
 // started again for the next job.
-import { deferred, unreachable } from '@distrokv/base';
+import { unreachable } from '@distrokv/base';
 import { type FileSystem, type Thread, resolveWorkerEntry, startThread } from '@distrokv/env';
 import { LsmError } from '../errors.ts';
 import type { FlushJob } from './flush-work.ts';
@@ -82,7 +82,7 @@ export class BackgroundThread {
     const id = this.#nextJobId++;
     const thread = this.start();
     thread.setKeepAlive(true);
-    const done = deferred<readonly WrittenTable[]>();
+    const done = Promise.withResolvers<readonly WrittenTable[]>();
     thread.post({ id, job }, done.promise);
     this.#pending.set(id, done);
     return done.promise;

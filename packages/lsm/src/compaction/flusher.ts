@@ -9,7 +9,7 @@
 // have deleted all of its keys. An *emergency flush* (`#emergencyFlush`) therefore merges all memtables, including the
 // current contents of the active one, and writes only the entries that survive, using the reserved disk space. Deletes
 // are still accepted meanwhile.
-import { type Deferred, assert, deferred, defined, messageOf } from '@distrokv/base';
+import { assert, defined, messageOf } from '@distrokv/base';
 import type { FsError } from '@distrokv/env';
 import { isTransient } from '@distrokv/log-file';
 import { LsmError } from '../errors.ts';
@@ -110,7 +110,7 @@ export class Flusher {
   /** The number of attempts since the last successful flush that failed for lack of file handles. */
   #fileHandleFailures = 0;
   /** `flushAll` calls made on a full disk. The next attempt settles them. */
-  #flushRequests: Deferred<void>[] = [];
+  #flushRequests: PromiseWithResolvers<void>[] = [];
   /** Set when another emergency flush is worth attempting. */
   #isEmergencyFlushDue = false;
   /** An emergency flush waits for writers to reach a boundary, so writers must not wait for it. */
@@ -197,7 +197,7 @@ export class Flusher {
       return this.#waitForGeneration(memtables.generation, 'flush');
     }
     health.checkWritable();
-    const request = deferred<void>();
+    const request = Promise.withResolvers<void>();
     this.#flushRequests.push(request);
     this.wake();
     return request.promise;

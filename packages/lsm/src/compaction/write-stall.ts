@@ -17,7 +17,7 @@
 // half of the time.
 //
 // `EngineStats.writeDelays` counts these delays, and `EngineStats.writeStalls` counts the hard stalls.
-import { type Deferred, deferred, isYieldForced } from '@distrokv/base';
+import { isYieldForced } from '@distrokv/base';
 import type { Clock, Timers } from '@distrokv/env';
 import type { Memtables } from '../memtable/memtable-list.ts';
 import { MAX_FROZEN } from '../options.ts';
@@ -45,7 +45,7 @@ export class WriteController {
   #flushedBytes: number = INITIAL_FLUSH_RATE;
   #flushedMs = 1;
   #pendingDelayMs = 0;
-  #waiting: Deferred<void> | undefined;
+  #waiting: PromiseWithResolvers<void> | undefined;
   /** The number of delays so far, and their total duration. */
   delays = 0;
   delayedMs = 0;
@@ -100,7 +100,7 @@ export class WriteController {
   async #delay(delayMs: number): Promise<void> {
     const { timers, clock } = this.#options;
     const startMs = clock.monotonicMs();
-    this.#waiting ??= deferred();
+    this.#waiting ??= Promise.withResolvers();
     const waiting = this.#waiting;
     const timer = timers.after(delayMs, () => waiting.resolve());
     await waiting.promise;

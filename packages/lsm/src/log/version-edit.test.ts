@@ -1,7 +1,7 @@
 // Tests the encoding of version edits and their validation against the manifest's state.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ManifestState } from './manifest.ts';
 import { isValidRange } from '../keys/range-tombstones.ts';
 import { type VersionEdit, decodeEdit, encodeEdit } from './version-edit.ts';
@@ -41,14 +41,14 @@ const edits: fc.Arbitrary<Required<VersionEdit>> = fc.record(
   plain,
 );
 
-test('an edit survives encoding and decoding', () => {
-  fc.assert(
+test('an edit survives encoding and decoding', async () => {
+  await fc.assert(
     fc.property(edits, fc.nat(20), (edit, reserve) => assert.deepEqual(decodeEdit(encodeEdit(edit, reserve).subarray(reserve)), edit)),
   );
 });
 
-test('invalid bytes are rejected without throwing', () => {
-  fc.assert(
+test('invalid bytes are rejected without throwing', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       const edit = decodeEdit(bytes);
       // Any edit that decodes must also round-trip.

@@ -15,7 +15,7 @@
 //
 // In `nosync` mode a lone writer has nothing to share, so a fast path writes its batch before the call returns. On a
 // full disk, puts are rejected but batches that only delete are still committed, since they are how space is reclaimed.
-import { assert, deferred, defined } from '@distrokv/base';
+import { assert, defined } from '@distrokv/base';
 import { RECORD_HEADER_BYTES, isTransient } from '@distrokv/log-file';
 import { SlicedApplier, ENTRIES_PER_CHECK } from './sliced-apply.ts';
 import { type ApplyState, type Batch, applyEntries, beginApply } from './batch.ts';
@@ -120,7 +120,7 @@ export class GroupCommit {
    * at that point. If `shouldFreeze` is false, only the callback runs.
    */
   freeze(callback: FreezeRequest['onFreeze'] = ignore, shouldFreeze: boolean = true): Promise<void> {
-    const request = deferred<void>();
+    const request = Promise.withResolvers<void>();
     let last = this.#queue.at(-1);
     if (last === undefined) {
       last = this.#newGroup();

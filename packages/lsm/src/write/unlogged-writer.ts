@@ -2,7 +2,7 @@
 // was not flushed. The engine only has to guarantee that each *unit*, the writes between two commits, becomes durable
 // entirely or not at all. It does so by freezing memtables between units. A unit that spills across memtables is kept
 // atomic by tree/staged-changes.ts.
-import { deferred, holdsBytes } from '@distrokv/base';
+import { holdsBytes } from '@distrokv/base';
 import type { FreezeRequest } from './write-group.ts';
 import type { Keyspace, PutParts, UnloggedWriter } from '../engine.ts';
 import { LsmError } from '../errors.ts';
@@ -143,7 +143,7 @@ export class EngineUnloggedWriter implements UnloggedWriter {
     if (shouldFreeze) await flusher.stallIfFull('writer');
     // The engine may have stopped during the stall, and a request queued after that would never be settled.
     health.checkWritable();
-    const request = deferred<void>();
+    const request = Promise.withResolvers<void>();
     this.#freezeRequests.push({ ...request, onFreeze: callback, shouldFreeze });
     if (!this.#isOpen) this.#freezeNow(false);
     return request.promise;

@@ -1,6 +1,6 @@
 // A write group: the batches that are committed together as one WAL record. They are copied into one buffer as they
 // arrive, and their writers share one promise. A later group reuses the buffer.
-import { type Deferred, deferred, ensureCapacity, writeUint64 } from '@distrokv/base';
+import { ensureCapacity, writeUint64 } from '@distrokv/base';
 import { RECORD_HEADER_BYTES } from '@distrokv/log-file';
 import { type Batch, GROUP_HEADER_BYTES } from './batch.ts';
 import type { KeyspaceState } from '../keys/keyspace-state.ts';
@@ -14,7 +14,7 @@ const MAX_GROUP_BYTES = 1 << 20;
 /** Space for the WAL record header and the group header. */
 const RESERVED_BYTES: number = RECORD_HEADER_BYTES + GROUP_HEADER_BYTES;
 
-export interface FreezeRequest extends Deferred<void> {
+export interface FreezeRequest extends PromiseWithResolvers<void> {
   /** Called synchronously at the freeze point. `walFrom` is the first WAL segment that holds later writes. */
   readonly onFreeze: (walFrom: number) => void;
   /** If false, the memtable is not frozen, and the caller only wants `onFreeze` to run between two atomic writes. */
@@ -23,7 +23,7 @@ export interface FreezeRequest extends Deferred<void> {
 
 export class WriteGroup {
   /** Created lazily, because a fast-path write does not need it. */
-  #settled: Deferred<void> | undefined;
+  #settled: PromiseWithResolvers<void> | undefined;
   #buffer: Uint8Array;
   #length = RESERVED_BYTES;
   batches = 0;
@@ -40,7 +40,7 @@ export class WriteGroup {
 
   /** Resolves when the group is committed, and rejects if that fails. */
   get written(): Promise<void> {
-    this.#settled ??= deferred();
+    this.#settled ??= Promise.withResolvers();
     return this.#settled.promise;
   }
 

@@ -12,7 +12,7 @@
 //
 // Invariant: every result, event and stored record is the same as if each command had run to its end in log order.
 // Only the boundaries of history records may differ.
-import { type Deferred, EMPTY, type Revision, assert, deferred, prefixEnd } from '@distrokv/base';
+import { EMPTY, type Revision, assert, prefixEnd } from '@distrokv/base';
 import type { Span } from '../auth/allowed-keys.ts';
 import { type KeyRange, isInRange, keyRange, overlaps, union } from '../key-range.ts';
 import type { Leases } from '../leases/leases.ts';
@@ -39,7 +39,7 @@ export class Deletion {
   #next = 0;
   /** The I/O that the current part waits for. */
   #wait: Promise<unknown> | undefined;
-  readonly #ended: Deferred<void> = deferred();
+  readonly #ended: PromiseWithResolvers<void> = Promise.withResolvers();
 
   /** `count` changes of the revision are in the history already. */
   constructor(revision: Revision, range: KeyRange, history: History, count: number) {

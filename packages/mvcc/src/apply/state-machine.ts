@@ -2,7 +2,7 @@
 //
 //   earlier deletions → prefetch (on a slow disk) → feature level → authorization → write session → indexes
 //   → alarms → effect (whose puts check prefix quotas) → new revision
-import { type Deferred, deferred, revision } from '@distrokv/base';
+import { revision } from '@distrokv/base';
 import { type IndexedLookup, definitionKeyOf, type keyspb } from '@distrokv/proto';
 import type { Span } from '../auth/allowed-keys.ts';
 import type { CallerCheck } from '../auth/check-caller.ts';
@@ -39,7 +39,7 @@ export class StateMachine {
   readonly #put = new BorrowedPut();
   readonly #swap = new BorrowedTxn();
   /** Resolves when the command that is changing keys ends. It exists only while a read is waiting for that. */
-  #commandEnd: Deferred<void> | undefined;
+  #commandEnd: PromiseWithResolvers<void> | undefined;
   /** `StoreCounts.writtenBytes` as of the last revision. */
   #writtenBytes = 0;
   #remainder: Remainder | undefined;
@@ -179,7 +179,7 @@ export class StateMachine {
       const first = deletions.pending[0];
       const deleted = first === undefined || keys === undefined ? first?.ended : deletions.waitFor(keys(), Infinity);
       if (deleted === undefined && writes.count === 0 && !quotas.isMidCount) return;
-      yield deleted ?? (this.#commandEnd ??= deferred()).promise;
+      yield deleted ?? (this.#commandEnd ??= Promise.withResolvers()).promise;
     }
   }
 }

@@ -1,7 +1,7 @@
 // Tests the limits of a tenant that concern its leases, connections and large deletes, on a complete member in simulated time.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { deferred, fromUtf8, utf8 } from '@distrokv/base';
+import { fromUtf8, utf8 } from '@distrokv/base';
 import type { Channel } from '@distrokv/grpc';
 import { type Steps, hasRange } from '@distrokv/mvcc';
 import { type Method, authpb, browse, keyspb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
@@ -241,7 +241,7 @@ slowTest("a tenant's list of a few keys does not wait for its large lists", asyn
   const revision = (await fixture.call('a', put, { key: utf8('a/few/1') })).header?.revision ?? 0;
   for (let i = 0; i < 3; i++) await fixture.call('a', put, { key: utf8(`a/data/${i}`), value: new Uint8Array(1 << 20) });
   // Each large list stops before it returns its result.
-  const end = deferred<void>();
+  const end = Promise.withResolvers<void>();
   const rangeSteps = reads.rangeSteps.bind(reads);
   t.mock.method(reads, 'rangeSteps', (...args: Parameters<typeof rangeSteps>) => {
     const { steps, toResponse } = rangeSteps(...args);
@@ -266,7 +266,7 @@ test("a transaction on single keys does not wait for its sender's transactions t
   const fixture = await Fixture.start(t, 1000);
   const { members } = fixture;
   const { reads } = members.machine('n1').store;
-  const end = deferred<void>();
+  const end = Promise.withResolvers<void>();
   const readOnlyTxn = reads.readOnlyTxn.bind(reads);
   const get = (request: Partial<pb.RangeRequest>): pb.RequestOp => ({
     request: { case: 'requestRange', value: pb.RangeRequest.create(request) },

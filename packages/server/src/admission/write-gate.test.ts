@@ -1,7 +1,7 @@
 // Tests the gate behind real queues, in front of a log that takes 10 ms for each command.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred, utf8 } from '@distrokv/base';
+import { utf8 } from '@distrokv/base';
 import { SimulatedTime } from '@distrokv/env';
 import { type Command, LARGE_DELETE_KEYS, LogCommand, type Steps } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
@@ -32,7 +32,7 @@ function setUp(keyCount: number) {
   const reads = {
     countKeys: ([first]: pb.Compare[]) => (isInA(first) ? keyCount : 1),
     *scanCompares(txn: pb.TxnRequest): Steps<pb.TxnRequest> {
-      const end = deferred<void>();
+      const end = Promise.withResolvers<void>();
       if (isInA(txn.compare[0]) && scans.push(() => end.resolve()) > 0) yield end.promise;
       return txn;
     },

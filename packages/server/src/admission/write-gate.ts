@@ -6,7 +6,7 @@
 // 2. The scan of its compares of many keys, which then need only be validated (mvcc/src/compare.ts).
 // 3. Its sender's earlier writes of its keys that wait here, so that the writes of a key keep their order.
 // 4. An earlier revocation of the lease that it revokes, which may turn out to be a large delete.
-import { deferred, isYieldForced } from '@distrokv/base';
+import { isYieldForced } from '@distrokv/base';
 import {
   type Command,
   type CommandResult,
@@ -63,7 +63,7 @@ export class WriteGate {
     const needsScan = compares.length > 0 && (isYieldForced('step') || this.#countKeys(compares) >= LARGE_DELETE_KEYS);
     if (!needsScan && this.#blockerOf(sender, logged, Infinity) === undefined) return this.#queue(sender, logged, call);
     return new Promise((resolve, reject) => {
-      const [left, refusal] = [deferred<void>(), new AbortController()];
+      const [left, refusal] = [Promise.withResolvers<void>(), new AbortController()];
       const leave = (): void => {
         write.leave();
         left.resolve();

@@ -1,7 +1,7 @@
 // Tests fair queuing against a model of the write pipeline, whose latency and bandwidth the tests choose.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { EMPTY, deferred, fromUtf8, utf8 } from '@distrokv/base';
+import { EMPTY, fromUtf8, utf8 } from '@distrokv/base';
 import { SimulatedTime } from '@distrokv/env';
 import type { CallConnection } from '@distrokv/grpc';
 import { type Command, LogCommand, readPut } from '@distrokv/mvcc';
@@ -158,7 +158,7 @@ test('when memory runs out, only a flow that holds it and cannot be paused is re
 async function sendBurst(pipeline: Pipeline, flow: string, count: number): Promise<number> {
   let paused: Promise<void> | undefined;
   const pause = (): (() => void) => {
-    const resumed = deferred<void>();
+    const resumed = Promise.withResolvers<void>();
     paused = resumed.promise;
     return () => resumed.resolve();
   };

@@ -18,7 +18,7 @@
 // 6. A recovered cluster assigns no revision that its predecessor may have assigned.
 //
 // decisions/0017-automatic-membership.md explains the design, and the one case that invariant 4 cannot cover.
-import { type Deferred, clusterId, deferred, memberId, messageOf } from '@distrokv/base';
+import { clusterId, memberId, messageOf } from '@distrokv/base';
 import { interruptibleSleep, silentLogger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
@@ -85,8 +85,8 @@ class ManagedServer implements MembershipManager, RoleHost {
   readonly #options: StartOptions;
   readonly #parts: Parts;
   readonly #statusLog: StatusLog;
-  readonly #listening: Deferred<readonly string[]> = deferred();
-  readonly #ready: Deferred<void> = deferred();
+  readonly #listening: PromiseWithResolvers<readonly string[]> = Promise.withResolvers();
+  readonly #ready: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #stopping = new AbortController();
   #stopOptions: Parameters<OwnServer['stop']>[0];
   /**

@@ -3,7 +3,6 @@
 // Member IDs and the Raft log contain URLs as they were written, and all other code compares them as strings. A member
 // that writes its own URLs differently (a host name instead of an address, or another IPv6 notation) therefore adopts
 // the listed form when it enters a cluster. etcd also accepts such URLs, by resolving both sides.
-import { deferred } from '@distrokv/base';
 import type { Env, Network } from '@distrokv/env';
 import { type EndpointUrl, type ServerConfig, parseEndpointUrl } from './config.ts';
 
@@ -32,7 +31,7 @@ export async function toListedUrls(
   if (members.some((listed) => listed.toSorted().join() === urls.toSorted().join())) return urls;
   const parse = (texts: readonly string[]): EndpointUrl[] => texts.map((text) => parseEndpointUrl(text, 'peer URL'));
   const matches: (readonly string[])[] = [];
-  const matched = deferred<void>();
+  const matched = Promise.withResolvers<void>();
   const checks = members.map(async (listed) => {
     if (!(await areEquivalent(net, parse(urls), parse(listed)))) return;
     matches.push(listed);

@@ -1,5 +1,4 @@
 // Runs a request on a worker thread. Each worker has its own entry file, which uses `thread-entry.ts`.
-import { deferred } from '@distrokv/base';
 import { type FileSystem, startThread } from '@distrokv/env';
 
 /** The result of a request, or the message of the error that it failed with. */
@@ -13,7 +12,7 @@ export const threadCrashed = (reason: string): Error => new Error(`worker thread
  */
 export async function runInThread<Request, Result>(fs: FileSystem, entry: URL, request: Request, signal: AbortSignal): Promise<Result> {
   signal.throwIfAborted();
-  const done = deferred<Result>();
+  const done = Promise.withResolvers<Result>();
   const thread = startThread<Request, Outcome<Result>>(entry, {
     fs,
     onResponse: (outcome) => {

@@ -1,5 +1,5 @@
 // Applies log entries to a store offline, without a running member.
-import { type LogIndex, deferred } from '@distrokv/base';
+import { type LogIndex } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import type { Store } from '@distrokv/mvcc';
 import type { Entry } from '@distrokv/raft';
@@ -12,7 +12,7 @@ import { Applier } from '../consensus/replica/applier.ts';
 export async function replay(env: Env, store: Store, entries: readonly Entry[]): Promise<void> {
   const last: LogIndex | undefined = entries.at(-1)?.index;
   if (last === undefined) return;
-  const done = deferred<void>();
+  const done = Promise.withResolvers<void>();
   const applier = new Applier({
     env,
     store,

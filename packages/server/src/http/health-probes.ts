@@ -1,6 +1,6 @@
 // The endpoints for operators and orchestrators: `/health`, `/livez`, `/readyz` and `/version`. Their responses have
 // the same format as etcd's.
-import { deferred, messageOf } from '@distrokv/base';
+import { messageOf } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServerEvents } from './observability/metrics/server-metrics.ts';
 import type { MaintenanceMetrics } from '../api/handlers/maintenance-metrics.ts';
@@ -32,7 +32,7 @@ async function servesLocalReads(context: ServiceContext): Promise<string | undef
 /** A read succeeds on a member whose disk hangs, and even in a cluster that cannot commit, so fitness counts too. */
 async function linearizable({ replica, store, memberId, config }: ServiceContext): Promise<string | undefined> {
   try {
-    const unfit = deferred<void>();
+    const unfit = Promise.withResolvers<void>();
     using _listening = replica.fitness.onChange(({ problem }) => problem !== undefined && unfit.resolve());
     if (replica.fitness.problem === undefined) await Promise.race([replica.linearize(), unfit.promise]);
     const { problem } = replica.fitness;

@@ -6,7 +6,7 @@
 // cluster can still commit, and no member may step aside for being as slow as the others. No client repeats a call. One
 // with a single endpoint must not see a failure on a member that is merely slow, or in an outage that is shorter than its
 // timeout, and must never lose a watch.
-import { deferred, utf8 } from '@distrokv/base';
+import { utf8 } from '@distrokv/base';
 import type { Channel } from '@distrokv/grpc';
 import { etcdserverpb as pb, health } from '@distrokv/proto';
 import type { StorageSizes } from '@distrokv/server';
@@ -146,7 +146,7 @@ async function followWatchAndLease(
   balancer: Balancer,
 ): Promise<{ expectProgress(when: string): void; finish(): Promise<void> }> {
   const { time } = world;
-  const ended = deferred<void>();
+  const ended = Promise.withResolvers<void>();
   const stop = new AbortController();
   const { signal } = stop;
   const forever = async (work: () => Promise<void>): Promise<void> => {

@@ -1,5 +1,4 @@
 // Simulated versions of the two gRPC streams that the client library opens: LeaseKeepAlive and Watch.
-import { deferred } from '@distrokv/base';
 import { type CallOptions, GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Machine } from '../world/machine.ts';
@@ -47,7 +46,7 @@ export class ClientWatchStream {
   readonly #stream: PacedStream<pb.WatchRequest, pb.WatchResponse> | undefined;
   readonly #received: pb.WatchResponse[] = [];
   #endError: GrpcError | undefined;
-  #changed = deferred<void>();
+  #changed = Promise.withResolvers<void>();
 
   constructor(machine: Machine, caller: Caller, { signal, ...call }: CallOptions) {
     const { world } = caller;
@@ -110,6 +109,6 @@ export class ClientWatchStream {
 
   #wake(): void {
     this.#changed.resolve();
-    this.#changed = deferred();
+    this.#changed = Promise.withResolvers();
   }
 }

@@ -1,6 +1,6 @@
 // The client channel of a world without gRPC. It calls a member's handlers as a gRPC server would, and models latency,
 // refused and broken connections, deadlines and flow control. Its window is tiny, so that backpressure is common.
-import { EMPTY, deferred, messageOf } from '@distrokv/base';
+import { EMPTY, messageOf } from '@distrokv/base';
 import { type Timer, type Timers, allowManyListeners } from '@distrokv/env';
 import {
   type CallOptions,
@@ -99,8 +99,8 @@ class DirectCall<Q, A> implements ClientStream<Q, A> {
   #unread: Uint8Array = EMPTY;
   #hasReturned = false;
   #status: GrpcError | 'ok' | undefined;
-  #clientEvent = deferred<void>();
-  #serverEvent = deferred<void>();
+  #clientEvent = Promise.withResolvers<void>();
+  #serverEvent = Promise.withResolvers<void>();
 
   constructor(method: Method<Q, A>, options: DirectCallOptions) {
     const { timers, timeoutMs, signal } = options;
@@ -143,7 +143,7 @@ class DirectCall<Q, A> implements ClientStream<Q, A> {
         yield this.#method.response.decode(unread.subarray(PREFIX_BYTES, end));
         this.#unread = this.#unread.subarray(end);
         this.#process?.gate.enter(() => this.#wakeServer());
-      } else if (this.#status === undefined) await (this.#clientEvent = deferred()).promise;
+      } else if (this.#status === undefined) await (this.#clientEvent = Promise.withResolvers()).promise;
       else if (this.#status !== 'ok') throw this.#status;
       else if (unread.length > 0) throw status('internal', 'a response does not have its announced length');
       else return;
@@ -284,6 +284,6 @@ class DirectCall<Q, A> implements ClientStream<Q, A> {
 
   #wakeServer(): void {
     this.#serverEvent.resolve();
-    this.#serverEvent = deferred();
+    this.#serverEvent = Promise.withResolvers();
   }
 }

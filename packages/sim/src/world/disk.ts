@@ -1,6 +1,6 @@
 // A machine's simulated disk. Its files outlive processes, its operations have latency, and the nemesis can make it
 // fail, fill up or corrupt data.
-import { type Random, deferred, seededRandom } from '@distrokv/base';
+import { type Random, seededRandom } from '@distrokv/base';
 import { type CrashMode, type FsErrorCode, type FsOperation, type FsOperationKind, MemoryFileSystem, type Timer } from '@distrokv/env';
 import { EventGate } from './event-gate.ts';
 import type { TimeSource } from './machine-time.ts';
@@ -76,7 +76,7 @@ export class MachineDisk {
 
   /** Blocks the disk operations of the current process until the returned function is called. */
   hangUntilHealed(): () => void {
-    const healed = deferred<void>();
+    const healed = Promise.withResolvers<void>();
     this.hang(healed.promise);
     return () => healed.resolve();
   }

@@ -5,7 +5,7 @@
 // or a stale data directory, only if it forms a minority together with the plan's victims and the machines that have
 // not yet recovered. A machine has recovered when it is a voter under a new member ID, or when it has regained
 // everything that it lost under its old ID.
-import { type MemberId, deferred, unreachable } from '@distrokv/base';
+import { type MemberId, unreachable } from '@distrokv/base';
 import type { OperatorError } from '../faults.ts';
 import type { Plan } from '../plan.ts';
 import type { Machine } from './machine.ts';
@@ -85,7 +85,7 @@ export class OperatorErrors {
     const { timers } = world.time;
     const { process } = machine;
     if (!process?.running || machine.duplicates.size > 0) return;
-    const reachable = deferred<void>();
+    const reachable = Promise.withResolvers<void>();
     if (isPaused) process.gate.pause();
     else machine.disk.hang(reachable.promise);
     this.#options.onHeal(() => reachable.resolve());

@@ -23,19 +23,14 @@ const bundlePaths = [
  * applies.
  */
 export async function loadSystemCas(env: Host['env'], platform: string = process.platform): Promise<Uint8Array | undefined> {
-  const texts = platform === 'darwin' || platform === 'win32' ? systemStore() : await readBundles(env);
+  // macOS and Windows have no bundle files.
+  const texts = platform === 'darwin' || platform === 'win32' ? tls.getCACertificates('system') : await readBundles(env);
   const found = certificatesIn(texts);
   if (found.size === 0) return undefined;
   // Passing explicit CAs disables Node's own handling of this variable, so it is applied here.
   const extraPath = env['NODE_EXTRA_CA_CERTS'];
   if (extraPath) for (const certificate of certificatesIn([await readOrEmpty(extraPath)])) found.add(certificate);
   return utf8([...found].join('\n'));
-}
-
-/** macOS and Windows have no bundle files. Node 22.15 and later can query their certificate stores. */
-function systemStore(): readonly string[] {
-  const { getCACertificates } = tls as { readonly getCACertificates?: (type: 'system') => readonly string[] };
-  return getCACertificates?.('system') ?? [];
 }
 
 /**

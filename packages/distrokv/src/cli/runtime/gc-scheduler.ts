@@ -195,13 +195,11 @@ function schedule(periodMs: number, createCheck: (host: MemoryHost) => () => voi
     const { user, system } = process.cpuUsage();
     return user + system;
   };
-  // Node's type definitions lack these options. V8 ignores them before Node 22, and then collects little.
-  const lastResort = { type: 'major', execution: 'sync', flavor: 'last-resort' } as object;
   let gc: typeof globalThis.gc;
   const collect = (shrinkHeap: boolean): void => {
     gc ??= exposeGc();
     gc();
-    if (shrinkHeap) gc(lastResort);
+    if (shrinkHeap) gc({ type: 'major', execution: 'sync', flavor: 'last-resort' });
   };
   const collectYoung = (): void => {
     gc ??= exposeGc();

@@ -1,7 +1,7 @@
 // V8 flags and glibc malloc settings for a server, which take effect only at process startup.
 //
 // `distrokv server` therefore re-executes itself with execve(2), keeping its PID and standard streams. Where execve is
-// unavailable (before Node 22.15, and on Windows), it continues without them. `distrokv cluster` passes them when it
+// unavailable (as on Windows), it continues without them. `distrokv cluster` passes them when it
 // spawns its members.
 //
 // The values suit a member's workload: a single busy event loop, with a JIT compiler that needs as much CPU as the
@@ -97,12 +97,9 @@ export function missingFlags(given: readonly string[], flags: readonly string[] 
 type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
 
 /**
- * Replaces the process image. It is available since Node 22.15. On Windows and IBM i the function exists but throws, so
- * it is treated as missing.
+ * Replaces the process image. On Windows and IBM i the function exists but throws, so it is treated as missing.
  */
-export const execve: Execve | undefined = ['win32', 'os400'].includes(process.platform)
-  ? undefined
-  : (process as { readonly execve?: Execve }).execve?.bind(process);
+export const execve: Execve | undefined = ['win32', 'os400'].includes(process.platform) ? undefined : process.execve?.bind(process);
 
 /**
  * Re-executes the process with the V8 flags that it lacks. Returns only if none are missing or re-executing is not

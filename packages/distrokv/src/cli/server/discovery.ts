@@ -1,7 +1,7 @@
 // Cluster discovery: how a new member finds its peers without `--initial-cluster`. It either looks up DNS SRV records
 // or registers with a discovery service, which is a cluster that is already running. Both methods use the same records
 // and keys as etcd. Discovery runs only at a member's first start.
-import { deferred, hexId, messageOf } from '@distrokv/base';
+import { hexId, messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import { type EndpointUrl, bootstrapOf, hasStartedBefore, parseInitialCluster, type ServerConfig } from '@distrokv/server';
 import { parseLogin, readConnection } from '../client/globals.ts';
@@ -50,7 +50,7 @@ async function findOwnRecord(env: Env, own: readonly EndpointUrl[], records: rea
   const verbatim = records.findIndex((record) => own.some(({ text }) => text === record.text));
   if (verbatim >= 0) return verbatim;
   const local = (await Promise.all(own.map((url) => resolveAddresses(env, url)))).flat();
-  const found = deferred<number>();
+  const found = Promise.withResolvers<number>();
   const checks = records.map(async (record, i) => {
     if ((await resolveAddresses(env, record)).some((address) => local.includes(address))) found.resolve(i);
   });

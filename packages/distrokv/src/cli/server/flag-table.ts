@@ -45,11 +45,7 @@ export const flagTable: Readonly<Record<ServerFlagName, FlagRow>> = {
   ),
   'host-whitelist': list('member', 'HOSTS', '*', 'Host header values accepted in HTTP requests without TLS; * accepts all'),
   'listen-peer-urls': list('member', 'URLS', 'http://127.0.0.1:2380', 'comma-separated URLs to listen on for peer traffic'),
-  'socket-reuse-port': boolean(
-    'member',
-    'false',
-    'set SO_REUSEPORT on listeners so that other processes can bind the same ports; requires Node 22.12 or later',
-  ),
+  'socket-reuse-port': boolean('member', 'false', 'set SO_REUSEPORT on listeners so that other processes can bind the same ports'),
   'socket-reuse-address': boolean(
     'member',
     'true',

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { clusterId, deferred, memberId } from '@distrokv/base';
+import { clusterId, memberId } from '@distrokv/base';
 import { ServerError, type RunningServer, type StartOptions } from '@distrokv/server';
 import { FakeHost, type FakeHostOptions } from '../../test-support/fake-host.ts';
 import { version } from '../../version.ts';
@@ -18,8 +18,8 @@ function fakeMember(): {
   fail(error: Error): void;
 } {
   const options: StartOptions[] = [];
-  const ready = deferred<void>();
-  const stopped = deferred<Error | undefined>();
+  const ready = Promise.withResolvers<void>();
+  const stopped = Promise.withResolvers<Error | undefined>();
   return {
     options,
     becomeReady: () => ready.resolve(),

@@ -1,5 +1,5 @@
 // Implements `distrokv server`: resolves the configuration, starts a member, and shuts it down gracefully on request.
-import { deferred, messageOf, withNestedErrors } from '@distrokv/base';
+import { messageOf, withNestedErrors } from '@distrokv/base';
 import { type Logger, type Timers, describeHang } from '@distrokv/env';
 import { type RunningServer, type StartOptions, startServer, ServerError } from '@distrokv/server';
 import { STOP_PATIENCE, processWatch } from '../command-env.ts';
@@ -142,7 +142,7 @@ async function serve(host: Host, options: StartOptions, observers: Observers, st
 async function unlessAbandoned<T>(starting: Promise<T>, stopRequested: Promise<unknown>, timers: Timers): Promise<T | undefined> {
   const first = await Promise.race([starting, stopRequested.then(() => undefined)]);
   if (first !== undefined) return first;
-  const abandoned = deferred<undefined>();
+  const abandoned = Promise.withResolvers<undefined>();
   const timer = timers.after(STOP_PATIENCE.waitMs, () => abandoned.resolve(undefined));
   return Promise.race([starting, abandoned.promise]).finally(() => timer.cancel());
 }

@@ -2,7 +2,7 @@
 // covers HTTP, the flags and kill -9.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { deferred, utf8 } from '@distrokv/base';
+import { utf8 } from '@distrokv/base';
 import type { Channel } from '@distrokv/grpc';
 import { type Method, browse, etcdserverpb as pb, keyspb, kvservice, quotapb, v3electionpb, v3lockpb } from '@distrokv/proto';
 import type { RunningServer } from '../../running-server.ts';
@@ -250,7 +250,7 @@ slowTest('a write that times out has an unknown outcome, and only the member tha
 
 test('a member keeps serving while its audit log hangs, and reports that in its status', async (t) => {
   const fixture = await Fixture.start(t);
-  const disk = deferred<void>();
+  const disk = Promise.withResolvers<void>();
   fixture.members.diskOf('n1').delayBy((_kind, path) => (path.startsWith('/audit') ? disk.promise : undefined));
   await fixture.call(kv.put, put('a'));
   await fixture.members.time.advance(6000);

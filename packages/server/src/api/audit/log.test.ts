@@ -1,7 +1,7 @@
 // Tests of the audit log's writer on slow, full, failing and crashing disks, in simulated time.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred, fromUtf8, seededRandom } from '@distrokv/base';
+import { fromUtf8, seededRandom } from '@distrokv/base';
 import { type MemoryFileSystem, SimulatedTime, createMemoryEnv, silentLogger } from '@distrokv/env';
 import type { AuditLogConfig } from '../../common/config.ts';
 import { auditLines } from '../../test-support/audit-lines.ts';
@@ -102,7 +102,7 @@ test('a clean stop is recognized after Git has converted the line endings', asyn
 
 test('a hung disk is reported before lines are lost, the buffer is bounded, and the loss is counted in place', async () => {
   const fixture = await new Fixture().open();
-  const disk = deferred<void>();
+  const disk = Promise.withResolvers<void>();
   fixture.fs.delayBy(() => disk.promise);
   fixture.record(1);
   await fixture.time.advance(10_100);
@@ -148,7 +148,7 @@ test('any other failure prevents the start, and names the flag', async () => {
 
 test('a hung disk delays a stop by two seconds, and the loss is reported', async () => {
   const fixture = await new Fixture().open();
-  fixture.fs.delayBy(() => deferred<void>().promise);
+  fixture.fs.delayBy(() => Promise.withResolvers<void>().promise);
   fixture.record(3);
   await fixture.close();
   assert.match(fixture.messages.join(), /has lost lines.* 3/);

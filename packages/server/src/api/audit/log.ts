@@ -10,7 +10,7 @@
 // 2. Lines are in the order of the events. Events that were dropped are replaced by one `lost` line with their number.
 // 3. A `stop` line is written only after all other lines are durable. A run whose log does not end with one may have
 //    lost lines, so the next run begins with a `lost` line that has no number.
-import { assert, deferred, messageOf, utf8 } from '@distrokv/base';
+import { assert, messageOf, utf8 } from '@distrokv/base';
 import { type Env, FsError, type Logger, type Timer } from '@distrokv/env';
 import { type AuditLogConfig, type ServerConfig, serverDefaults } from '../../common/config.ts';
 import { isoDate } from '../../common/dates.ts';
@@ -184,7 +184,7 @@ export class AuditLog {
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#rejections.flush();
-    const timeout = deferred<void>();
+    const timeout = Promise.withResolvers<void>();
     const timer = this.#env.timers.after(CLOSE_MS, () => timeout.resolve());
     await Promise.race([this.#finish(), timeout.promise]);
     timer.cancel();

@@ -1,6 +1,6 @@
 // Tests issuing and verifying JWTs with every signing method, and the errors for unsuitable keys.
 import assert from 'node:assert/strict';
-import { type KeyPairKeyObjectResult, createHmac, generateKeyPairSync } from 'node:crypto';
+import { type KeyObject, createHmac, generateKeyPairSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
@@ -12,7 +12,7 @@ import type { Tokens } from './tokens.ts';
 
 const TTL_MS = 60_000;
 type KeyPair = Readonly<Record<'publicKey' | 'privateKey', string>>;
-const pem = ({ publicKey, privateKey }: KeyPairKeyObjectResult): KeyPair => ({
+const pem = ({ publicKey, privateKey }: Record<'publicKey' | 'privateKey', KeyObject>): KeyPair => ({
   publicKey: publicKey.export({ type: 'spki', format: 'pem' }).toString(),
   privateKey: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
 });

@@ -13,7 +13,6 @@
 // Invariant: a remembered result is used only when a login's turn has come, at the moment when its hash would start.
 // A guess thus cannot learn whether it is remembered without paying for a hash if it is not.
 import { createHash } from 'node:crypto';
-import { type Deferred, deferred } from '@distrokv/base';
 import type { Env, Timer } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import { tooManyRequests } from '../../consensus/replica/errors.ts';
@@ -35,7 +34,7 @@ const SIGNIFICANT_UNITS = 73;
 interface Job {
   readonly work: PasswordWork;
   readonly bytes: number;
-  readonly result: Deferred<string>;
+  readonly result: PromiseWithResolvers<string>;
 }
 
 /** The work of one user. It exists while any of it is waiting or running. */
@@ -78,7 +77,7 @@ export class PasswordQueue {
   async submit(user: string, work: PasswordWork, signal?: AbortSignal): Promise<string> {
     if (signal?.aborted === true) throw cancelled();
     const flow = this.#flows.get(user) ?? { waiting: [], waitingBytes: 0, isRunning: false, isNewestNext: false };
-    const job: Job = { work, bytes: CALL_BYTES + work.password.length, result: deferred() };
+    const job: Job = { work, bytes: CALL_BYTES + work.password.length, result: Promise.withResolvers() };
     this.#flows.set(user, flow);
     flow.waiting.push(job);
     this.#count(flow, job.bytes);

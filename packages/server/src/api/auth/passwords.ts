@@ -1,6 +1,6 @@
 // Hashes and checks passwords on worker threads, so the event loop never waits for bcrypt. `password-queue.ts` shares
 // the threads among users. Without threads, as in the simulator, the work runs inline.
-import { type Deferred, deferred, fromUtf8, utf8 } from '@distrokv/base';
+import { fromUtf8, utf8 } from '@distrokv/base';
 import { type Env, type Thread, type Timer, resolveWorkerEntry, startThread } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import { serverStopped } from '../../consensus/replica/errors.ts';
@@ -27,7 +27,7 @@ export interface Login {
 interface Worker {
   readonly thread: Thread<PasswordWork>;
   /** Undefined while the worker is idle. */
-  job: Deferred<string> | undefined;
+  job: PromiseWithResolvers<string> | undefined;
   idleTimer: Timer | undefined;
 }
 
@@ -85,7 +85,7 @@ export class Passwords {
     const worker = [...this.#workers].find(({ job }) => job === undefined) ?? this.#startWorker();
     if (worker === undefined) return runInline(work);
     worker.idleTimer?.cancel();
-    worker.job = deferred();
+    worker.job = Promise.withResolvers();
     worker.thread.post(work, worker.job.promise);
     return worker.job.promise;
   }

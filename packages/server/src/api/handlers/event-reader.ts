@@ -1,6 +1,5 @@
 // A watch for use inside the server. It returns the first event of each revision in a key or range, one at a time. That is
 // every event of a single key, and it keeps a revision of any size out of memory.
-import { type Deferred, deferred } from '@distrokv/base';
 import {
   ApiError,
   type EventBatch,
@@ -25,7 +24,7 @@ export class EventReader implements WatchSink, Disposable {
   readonly #buffer: mvccpb.Event[] = [];
   #bufferedBytes = 0;
   #isParked = false;
-  #wake: Deferred<void> | undefined;
+  #wake: PromiseWithResolvers<void> | undefined;
   #failure: Error | undefined;
   readonly #signals: AbortSignals;
   readonly #onAbort = (): void => this.#wake?.resolve();
@@ -55,7 +54,7 @@ export class EventReader implements WatchSink, Disposable {
       }
       for (const signal of this.#signals) signal.throwIfAborted();
       if (this.#failure !== undefined) throw this.#failure;
-      this.#wake = deferred();
+      this.#wake = Promise.withResolvers();
       await this.#wake.promise;
     }
   }

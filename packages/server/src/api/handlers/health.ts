@@ -1,6 +1,5 @@
 // grpc.health.v1.Health. As in etcd, the service "" stands for the whole server. All services have the same status as
 // the server.
-import { deferred } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { health } from '@distrokv/proto';
 import { Interrupted } from '../../consensus/replica/errors.ts';
@@ -36,7 +35,7 @@ export function healthHandlers(
     watch: ({ service }, call) => {
       call.send(known.has(service) ? current() : { status: health.ServingStatus.SERVICE_UNKNOWN });
       if (known.has(service)) watchers.add(call);
-      const ended = deferred<void>();
+      const ended = Promise.withResolvers<void>();
       const onCancel = (): void => ended.resolve();
       const onStop = (): void => {
         if (stopping.reason instanceof Interrupted) return ended.reject(stopping.reason);

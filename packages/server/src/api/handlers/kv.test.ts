@@ -1,7 +1,7 @@
 // Tests the KV service: canceled range streams, reads on a lagging member, and retries of borrowed requests.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterId, deferred, fromUtf8, memberId, utf8 } from '@distrokv/base';
+import { clusterId, fromUtf8, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import { type EncodedMessage, GrpcError, type ServerCall, type ServerStream } from '@distrokv/grpc';
 import { type AuthChange, type Store, readPut, runSteps } from '@distrokv/mvcc';
@@ -103,7 +103,7 @@ test('RangeStream: under a memory limit, few streams read at once, and those tha
   await replicas.start(1);
   await replicas.time.settle();
   const member = replicas.member(1);
-  const disk = deferred<void>();
+  const disk = Promise.withResolvers<void>();
   let [started, sent] = [0, 0];
   function* chunks(): Generator {
     started++;
@@ -118,7 +118,7 @@ test('RangeStream: under a memory limit, few streams read at once, and those tha
   const { rangeStream } = servedKv(
     serviceContext({ ...member, store, auth: stubAuth(member), config: { memoryLimitBytes: 128 << 20 } }),
   ).handlers;
-  const call = { ...anonymousCall, send: () => ++sent < 0, writable: () => deferred().promise };
+  const call = { ...anonymousCall, send: () => ++sent < 0, writable: () => Promise.withResolvers().promise };
   for (let i = 0; i < 100; i++) void rangeStream(ALL_KEYS, call as unknown as Parameters<typeof rangeStream>[1]);
   await replicas.time.settle();
   assert.ok(started > 0 && started < 20, `${started} streams are reading`);

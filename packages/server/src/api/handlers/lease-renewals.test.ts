@@ -1,7 +1,6 @@
 // Tests that the renewals of one stream share commits, and that the streams of a member share a budget.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Deferred, deferred } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Members } from '../../test-support/members.ts';
@@ -45,7 +44,7 @@ for (const names of [['a'], ['a', 'b', 'c']])
 /** A stream whose client never runs out of requests, and whose renewals commit when the test says so. */
 class GreedyStream {
   readonly sent: bigint[] = [];
-  readonly inFlight: Deferred<void>[] = [];
+  readonly inFlight: PromiseWithResolvers<void>[] = [];
   readonly result: Promise<unknown>;
   isReading = true;
 
@@ -56,12 +55,12 @@ class GreedyStream {
     }
     const send = ({ id }: pb.LeaseKeepAliveResponse): boolean => this.sent.push(id) > 0 && this.isReading;
     const renew = async (id: bigint): Promise<pb.LeaseKeepAliveResponse> => {
-      const commit = deferred<void>();
+      const commit = Promise.withResolvers<void>();
       this.inFlight.push(commit);
       await commit.promise;
       return pb.LeaseKeepAliveResponse.create({ id });
     };
-    const call = { send, signal: new AbortController().signal, writable: () => deferred<void>().promise };
+    const call = { send, signal: new AbortController().signal, writable: () => Promise.withResolvers<void>().promise };
     this.result = new RenewalPipeline({ env, budget, call, requests: new Requests(requests()), renew, withHeader: (response) => response })
       .run()
       .catch((error: unknown) => error);

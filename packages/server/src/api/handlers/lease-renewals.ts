@@ -12,7 +12,7 @@
 // before the client sent them, and the lease would then end early.
 //
 // Invariant: every request is answered by a renewal that was proposed after the request arrived.
-import { type Deferred, deferred, defined } from '@distrokv/base';
+import { defined } from '@distrokv/base';
 import { type Env, TimeSlice } from '@distrokv/env';
 import { GrpcError, type ServerStream } from '@distrokv/grpc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
@@ -77,7 +77,7 @@ interface Renewal {
 /** Serves one stream: proposes renewals as they arrive, and responds in the order of the requests. */
 export class RenewalPipeline {
   readonly #options: RenewalPipelineOptions;
-  readonly #done: Deferred<void> = deferred();
+  readonly #done: PromiseWithResolvers<void> = Promise.withResolvers();
   /** One element per request that `#respond` has not picked up yet. */
   #queue: Renewal[] = [];
   /** Those that it has picked up and not answered yet, last first. */
@@ -88,7 +88,7 @@ export class RenewalPipeline {
   #inFlight = 0;
   #responding: Promise<void> | undefined;
   /** Resolved by the next renewal that completes, while `#read` waits for the budget. */
-  #progress: Deferred<void> | undefined;
+  #progress: PromiseWithResolvers<void> | undefined;
   #isWritable = true;
   #hasFailed = false;
 
@@ -134,7 +134,7 @@ export class RenewalPipeline {
       requests.shift();
       this.#enqueue(id);
       this.#responding ??= this.#respond();
-      while (!budget.admits(this.#inFlight)) await (this.#progress = deferred()).promise;
+      while (!budget.admits(this.#inFlight)) await (this.#progress = Promise.withResolvers()).promise;
       if (!this.#isWritable) {
         await call.writable();
         this.#isWritable = true;

@@ -1,12 +1,11 @@
 // The requests of a bidirectional stream, for a handler that may be interrupted (`pipeline/handover.ts`). A `for await`
 // loop would take the next request even after its handler has ended.
-import { type Deferred, deferred } from '@distrokv/base';
 
 export class Requests<T> {
   readonly #source: AsyncIterator<T>;
   #head: IteratorResult<T, unknown> | undefined;
   /** Set while a request is being read from the source. */
-  #reader: Deferred<T | undefined> | undefined;
+  #reader: PromiseWithResolvers<T | undefined> | undefined;
 
   constructor(source: AsyncIterable<T>) {
     this.#source = source[Symbol.asyncIterator]();
@@ -19,7 +18,7 @@ export class Requests<T> {
   peek(): Promise<T | undefined> {
     if (this.#head !== undefined) return Promise.resolve(this.#head.done === true ? undefined : this.#head.value);
     if (this.#reader === undefined) this.#source.next().then(this.#onResult, this.#onError);
-    return (this.#reader = deferred()).promise;
+    return (this.#reader = Promise.withResolvers()).promise;
   }
 
   shift(): void {

@@ -1,7 +1,7 @@
 // Tests watch streams against a fake connection that can block or close.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterId, deferred, fromUtf8, memberId, utf8 } from '@distrokv/base';
+import { clusterId, fromUtf8, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import type { Encoded, GrpcError, ServerStream } from '@distrokv/grpc';
 import type { AuthChange, Command, WatchHub } from '@distrokv/mvcc';
@@ -43,8 +43,8 @@ class FakeCall {
   unsentBytes = 0;
   readonly #messages = new MessageSplitter();
   #requests: pb.WatchRequest[] = [];
-  #wake = deferred<void>();
-  #writable = deferred<void>();
+  #wake = Promise.withResolvers<void>();
+  #writable = Promise.withResolvers<void>();
 
   request(requestUnion: NonNullable<pb.WatchRequest['requestUnion']>): void {
     this.#requests.push({ requestUnion });
@@ -59,7 +59,7 @@ class FakeCall {
     this.isSlow = false;
     this.unsentBytes = 0;
     this.#writable.resolve();
-    this.#writable = deferred();
+    this.#writable = Promise.withResolvers();
   }
 
   get stream(): ServerStream<pb.WatchRequest, pb.WatchResponse> {
@@ -83,7 +83,7 @@ class FakeCall {
   async *#read(): AsyncGenerator<pb.WatchRequest> {
     for (;;) {
       for (const request of this.#requests.splice(0)) yield request;
-      this.#wake = deferred();
+      this.#wake = Promise.withResolvers();
       await this.#wake.promise;
     }
   }

@@ -19,7 +19,7 @@
 //
 // A watch is served from the local store, so it can lag behind the leader. Permissions are checked when a watcher is
 // created, and again when those of its user change (`api/auth/revocations.ts`).
-import { type Deferred, EMPTY, Histogram, deferred, exponentialBounds } from '@distrokv/base';
+import { EMPTY, Histogram, exponentialBounds } from '@distrokv/base';
 import { TimeSlice, type Timer } from '@distrokv/env';
 import { type Encoded, GrpcError, type ServerStream, SharedCopies } from '@distrokv/grpc';
 import {
@@ -188,7 +188,7 @@ class WatchStream implements WatchSink {
   /** For each watcher that wants progress notifications, its `givenAt` at the last timer. If that stays, it is idle. */
   readonly #notified = new Map<number, number>();
   readonly #requiresLeader: boolean;
-  readonly #ended: Deferred<void> = deferred();
+  readonly #ended: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #requests: Requests<pb.WatchRequest>;
   #nextId: number;
   readonly #service: WatchService;

@@ -13,7 +13,7 @@
 // A member is `behind` while it receives a snapshot, and its successor until it has caught up. It would propose a write,
 // but learn the result late or never. So new calls that need the cluster are held then too, except those that renew a
 // lease or release what others wait for.
-import { type Deferred, deferred, defined } from '@distrokv/base';
+import { defined } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
 import type { GrpcError, ServerCall } from '@distrokv/grpc';
 import { owned } from '@distrokv/mvcc';
@@ -95,7 +95,7 @@ export class Handover {
   /** From the end of a member until the next one knows a leader or accepts new connections. */
   #isBetween = false;
   #wasReady = false;
-  #accepting: Deferred<void> | undefined = deferred();
+  #accepting: PromiseWithResolvers<void> | undefined = Promise.withResolvers();
   #isClosed = false;
 
   constructor(timers: Pick<Timers, 'after' | 'defer'>) {
@@ -139,7 +139,7 @@ export class Handover {
     current.isReplaced = true;
     this.#wasReady ||= current.replica.isReady && !current.replica.isStale;
     this.#isBetween = true;
-    this.#accepting ??= deferred();
+    this.#accepting ??= Promise.withResolvers();
   }
 
   /** Fails the held calls, because no member will follow. */
@@ -150,7 +150,7 @@ export class Handover {
 
   #setAccepting(current: Current, isAccepting: boolean): void {
     if (current.isReplaced) return;
-    if (!isAccepting) return void (this.#accepting ??= deferred());
+    if (!isAccepting) return void (this.#accepting ??= Promise.withResolvers());
     this.#accepting?.resolve();
     this.#accepting = undefined;
     current.isCatchingUp = false;

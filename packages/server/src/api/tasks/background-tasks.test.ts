@@ -1,7 +1,7 @@
 // Tests a member's background tasks: space reclamation, and disarming the NOSPACE alarm.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Deferred, clusterId, deferred, memberId, utf8 } from '@distrokv/base';
+import { clusterId, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServerConfig } from '../../common/config.ts';
@@ -38,9 +38,9 @@ test('Compact responds at once, and a physical Compact waits until space is recl
   const { replicas, context, put } = await member({ quotaBytes: Infinity });
   const kv = servedKv(context, new Compactor(context));
   for (let i = 0; i < 5; i++) await put();
-  const runs: Deferred<void>[] = [];
+  const runs: PromiseWithResolvers<void>[] = [];
   context.store.reclaim = async () => {
-    const run = deferred<void>();
+    const run = Promise.withResolvers<void>();
     runs.push(run);
     await run.promise;
   };

@@ -1,7 +1,7 @@
 // Tests a cluster with a full disk: which member raises the alarm, which requests are rejected, and how it recovers.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterId, deferred, memberId, utf8 } from '@distrokv/base';
+import { clusterId, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServerConfig } from '../../common/config.ts';
@@ -187,7 +187,7 @@ test('low disk space limits the proposals in flight, and queued puts are rejecte
   const { replicas, members } = await cluster(1, 6);
   const { env, replica } = replicas.member(1);
   const { kv } = members.get(1) as ServedMember;
-  const syncs = deferred<void>();
+  const syncs = Promise.withResolvers<void>();
   env.fs.delayBy((kind, path) => (kind === 'sync' && path.startsWith('/raft') ? syncs.promise : undefined));
   replica.diskStatus = 'short';
   const outcomes: string[] = [];

@@ -1,7 +1,7 @@
 // An outgoing stream to one peer. The link dials its targets in rotation until the expected member completes the
 // handshake, and reconnects with exponential backoff when the stream breaks. `outbound.ts` decides which of a peer's
 // links carries the messages.
-import { deferred, hexId, messageOf } from '@distrokv/base';
+import { hexId, messageOf } from '@distrokv/base';
 import { type ClientTls, type Env, type Logger, NetError, type Timer, interruptibleSleep } from '@distrokv/env';
 import { GrpcError, type Channel, type ClientStream } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
@@ -198,7 +198,7 @@ export class PeerLink {
   async #runStream(channel: Channel, target: string, onConnected: () => void): Promise<void> {
     const stream: PeerStream = channel.stream(pb.Peer.methods.exchange, { sendsLasting: true });
     stream.send({ messages: [], hello: { ...this.#options.hello(), ackIntervalMs: ackIntervalMsOf(this.#options.electionMs) } });
-    const silent = deferred<never>();
+    const silent = Promise.withResolvers<never>();
     const onSilent = (): void => {
       this.#keepSending(channel);
       silent.reject(new Error(SILENT_CONNECTION_MESSAGE));

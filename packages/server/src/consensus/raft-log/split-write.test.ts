@@ -1,7 +1,7 @@
 // Tests writes that are larger than a batch, on a real log.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterId, deferred, logIndex, memberId, seededRandom, term } from '@distrokv/base';
+import { clusterId, logIndex, memberId, seededRandom, term } from '@distrokv/base';
 import { type MemoryEnv, createMemoryEnv, silentLogger } from '@distrokv/env';
 import type { Entry, HardState } from '@distrokv/raft';
 import { RaftLog } from './raft-log.ts';
@@ -39,7 +39,7 @@ slowTest('a crash within a large write keeps a prefix, with its term and vote, a
   for (let operation = 1, isDone = false; !isDone; operation++) {
     const env = createMemoryEnv({ seed: 1 });
     const written = await openLog(env, 2 * MAX_BATCH_DATA_BYTES);
-    const crashed = deferred<boolean>();
+    const crashed = Promise.withResolvers<boolean>();
     let operations = 0;
     env.fs.onOperation = ({ mutation }) => {
       if (mutation === undefined || ++operations !== operation) return undefined;

@@ -1,7 +1,7 @@
 // Tests that an entry whose commands replace a lot of data is applied in time slices.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred, logIndex, memberId, term, utf8 } from '@distrokv/base';
+import { logIndex, memberId, term, utf8 } from '@distrokv/base';
 import { type Env, createMemoryEnv } from '@distrokv/env';
 import { openEngine } from '@distrokv/lsm';
 import { type Command, Store, storeKeyspaces, LogCommand } from '@distrokv/mvcc';
@@ -61,7 +61,7 @@ test('a command is charged to its user for its time in the log, but not for the 
   await store.commit(logIndex(1), term(1));
   let ms = 0;
   const timers = { yield: () => Promise.resolve(), defer: setImmediate };
-  const applied = deferred<void>();
+  const applied = Promise.withResolvers<void>();
   const applier = new Applier({
     env: { clock: { monotonicMs: () => ms++ }, timers } as unknown as Env,
     store,

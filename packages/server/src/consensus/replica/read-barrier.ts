@@ -13,7 +13,7 @@
 // The request or its response can be lost, so another round starts after `retryMs` and whenever the leader changes. No
 // round is abandoned. Its response counts however late it is, and so does the response to any later round, which also
 // began after its reads.
-import { type Deferred, type LogIndex, type Random, deferred } from '@distrokv/base';
+import { type LogIndex, type Random } from '@distrokv/base';
 import type { ReadIndexResult } from '@distrokv/raft';
 import { timedOut } from './errors.ts';
 
@@ -21,7 +21,7 @@ import { timedOut } from './errors.ts';
 const OVERLAP_AFTER_MS = 5;
 
 /** The reads that arrived in one event-loop iteration. They share a promise and a deadline. */
-interface ReaderGroup extends Deferred<void> {
+interface ReaderGroup extends PromiseWithResolvers<void> {
   readonly waitsOutOutage: boolean;
   readonly expiresMs: number;
   count: number;
@@ -82,7 +82,7 @@ export class ReadBarrier {
 
   #newGroup(waitsOutOutage: boolean): ReaderGroup {
     const { now, timeoutMs } = this.#options;
-    const readers: ReaderGroup = Object.assign(deferred<void>(), { waitsOutOutage, expiresMs: now() + timeoutMs, count: 0 });
+    const readers: ReaderGroup = Object.assign(Promise.withResolvers<void>(), { waitsOutOutage, expiresMs: now() + timeoutMs, count: 0 });
     this.#queued.push(readers);
     return readers;
   }

@@ -1,6 +1,5 @@
 // Fans the status stream out to its subscribers. They share one timer, each event is encoded once, and nothing runs
 // while there are no subscribers. A slow subscriber skips status updates but receives every other event.
-import { type Deferred, deferred } from '@distrokv/base';
 import type { Env, Timer } from '@distrokv/env';
 import type { StatusEvent } from '@distrokv/pictures';
 
@@ -82,7 +81,7 @@ class Subscriber implements AsyncIterableIterator<string> {
   #lines: string[] = [];
   /** Only the latest status is kept. */
   #statusLine = '';
-  #waiting: Deferred<void> | undefined;
+  #waiting: PromiseWithResolvers<void> | undefined;
   #isEnded = false;
 
   constructor(onEnd: () => void) {
@@ -113,7 +112,7 @@ class Subscriber implements AsyncIterableIterator<string> {
 
   async next(): Promise<IteratorResult<string, undefined>> {
     if (!this.#isEnded && this.#lines.length === 0 && this.#statusLine === '') {
-      this.#waiting = deferred();
+      this.#waiting = Promise.withResolvers();
       await this.#waiting.promise;
       this.#waiting = undefined;
     }

@@ -1,7 +1,7 @@
 // Tests the disk latency that a member reports to `top` and the dashboard.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterId, deferred, logIndex, memberId, term } from '@distrokv/base';
+import { clusterId, logIndex, memberId, term } from '@distrokv/base';
 import { createMemoryEnv, silentLogger } from '@distrokv/env';
 import { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import { RecentSyncs } from './status-reporter.ts';
@@ -12,7 +12,7 @@ test('the latency of a stalled disk is the time that its write has waited', asyn
   const onFatal = (error: unknown): void => assert.fail(String(error));
   const log = await RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, segmentBytes: 600, onFatal });
   const syncs = new RecentSyncs(log);
-  const [healed, durable] = [deferred<void>(), deferred<void>()];
+  const [healed, durable] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   env.fs.delayBy((kind) => (kind === 'write' ? healed.promise : undefined));
   log.write({ hardState: { term: term(1), vote: undefined, commit: logIndex(0) }, entries: [], onDurable: () => durable.resolve() });
   await env.time.advance(7000);

@@ -1,6 +1,5 @@
 // Adapts a gRPC call to the gateway's streams. Requests go in one at a time, and each response comes out as a separate
 // JSON text. Both directions have backpressure.
-import { type Deferred, deferred } from '@distrokv/base';
 import type { GrpcError, LocalCall, LocalCaller, LocalServer, MessageParts } from '@distrokv/grpc';
 import type { LongChunk } from '../../common/http-types.ts';
 import { longResponse } from './long-response.ts';
@@ -30,7 +29,7 @@ export class StreamCall implements LocalCaller, AsyncIterable<string | LongChunk
    * response.
    */
   readonly firstResult: Promise<GrpcError | undefined>;
-  readonly #firstResult: Deferred<GrpcError | undefined> = deferred();
+  readonly #firstResult: PromiseWithResolvers<GrpcError | undefined> = Promise.withResolvers();
   readonly #start: () => LocalCall;
   readonly #format: ResponseFormat;
   #lines: (string | LongChunk)[] = [];

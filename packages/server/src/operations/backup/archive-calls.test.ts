@@ -2,14 +2,14 @@
 // silent target.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { EMPTY, deferred } from '@distrokv/base';
+import { EMPTY } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import { Archive } from './archive.ts';
 
 test('no call reaches a directory until the aborted and timed-out ones have returned, and none fails for that alone', async () => {
   const env = createMemoryEnv({ seed: 1 });
-  const healed = deferred<Uint8Array>();
+  const healed = Promise.withResolvers<Uint8Array>();
   const started: string[] = [];
   const get = (name: string): Promise<Uint8Array> => {
     started.push(name);

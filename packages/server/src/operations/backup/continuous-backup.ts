@@ -16,7 +16,7 @@
 // This file schedules the work and reports its health. A slow or failing target never blocks the member. A new base
 // backup is due when the last one uses a different key, is older than `everyMs`, or is followed by more log than half
 // its own size, when an object that the latest state depends on is lost, and after a purge.
-import { type Deferred, type LogIndex, Throttle, deferred, hex, logIndex, messageOf } from '@distrokv/base';
+import { type LogIndex, Throttle, hex, logIndex, messageOf } from '@distrokv/base';
 import { type Env, type Logger, type Timer, allowManyListeners } from '@distrokv/env';
 import { type Store } from '@distrokv/mvcc';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
@@ -95,7 +95,7 @@ export class ContinuousBackup {
   /** Once this is known, it is not checked again, so a run that overlaps with its successor keeps its backup. */
   #wasLatestRun = false;
   /** Lifts the rate limit of the running base backup. */
-  #hurry: Deferred<void> | undefined;
+  #hurry: PromiseWithResolvers<void> | undefined;
   #lastRoundAtMs = -Infinity;
   /** A purge waits for a base backup at this index or later. */
   #wantedBaseIndex = 0;
@@ -222,7 +222,7 @@ export class ContinuousBackup {
 
   /** Rejects if `work` has not settled in time, but does not end it. */
   async #within(limitMs: number, work: Promise<void>): Promise<void> {
-    const deadline = deferred<void>();
+    const deadline = Promise.withResolvers<void>();
     const onTimeout = (): void => deadline.reject(new Error(`timed out after ${limitMs / 1000} s`));
     const timer = limitMs === Infinity ? undefined : this.#options.env.timers.after(limitMs, onTimeout);
     await Promise.race([work, deadline.promise]).finally(() => timer?.cancel());
@@ -484,7 +484,7 @@ export class ContinuousBackup {
   async #takeBaseBackup(shipper: LogShipper): Promise<void> {
     const { env, logger, store, log, directory } = this.#options;
     const { archive, timeline, logBytes } = shipper;
-    const { promise: hurried } = (this.#hurry = deferred<void>());
+    const { promise: hurried } = (this.#hurry = Promise.withResolvers<void>());
     const job = { env, logger, store, log, hurried, directory: `${directory}/backup`, signal: this.#abort.signal };
     // Their room may be what this attempt or the log needs. A failure to remove them must not prevent a backup.
     const removeUnfinished = (): Promise<void> => removeUnfinishedBases(archive, timeline, store.members.length > 1).catch(() => {});

@@ -1,7 +1,7 @@
 // Creates etcd snapshots of a running member for the Maintenance.Snapshot RPC. A checkpoint captures the store at one
 // revision by hard-linking its SSTables, so clients are not blocked. A worker thread converts the checkpoint to a
 // snapshot file, which is removed after it has been sent.
-import { type Deferred, deferred, messageOf } from '@distrokv/base';
+import { messageOf } from '@distrokv/base';
 import { type Env, type File, type Logger, TimeSlice, withDiskRemedy } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import type { Store } from '@distrokv/mvcc';
@@ -49,7 +49,7 @@ export class EtcdSnapshotCreator {
    */
   async create(signal: AbortSignal): Promise<EtcdSnapshotFile> {
     const previous = this.#queue;
-    const done: Deferred<void> = deferred();
+    const done: PromiseWithResolvers<void> = Promise.withResolvers();
     this.#queue = done.promise;
     await previous;
     try {
