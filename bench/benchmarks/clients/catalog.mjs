@@ -42,8 +42,7 @@ const node = (file) => ({ needs: [], start: (job) => startDriver([process.execPa
 const python = (library) => ({
   needs: ['python'],
   hasOneEndpoint: true,
-  start: (job) =>
-    startDriver(['env', `PYTHONPATH=${job.parts.python}`, '/usr/bin/python3', source('python/driver.py'), library], job, { renews: true }),
+  start: (job) => startDriver([join(job.parts.python, 'bin/python'), source('python/driver.py'), library], job, { renews: true }),
 });
 
 const patroni = (part) => ({ needs: [part, 'postgresql'], start: (job) => startPatroni(job.parts[part], job) });

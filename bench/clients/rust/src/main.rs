@@ -1,7 +1,7 @@
 //! Drives Rust's etcd-client for the `clients` benchmark. benchmarks/clients/driver.mjs describes the protocol.
 use etcd_client::{Client, Error, LeaseKeepAliveStream, LeaseKeeper, PutOptions, WatchStream};
 use std::time::Duration;
-use tokio::io::{stdin, AsyncBufReadExt, BufReader};
+use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 use tokio::time::{sleep, timeout};
 
 #[tokio::main(flavor = "current_thread")]
