@@ -1,6 +1,6 @@
 // `npm run docs:api`: generates the API reference from the TSDoc comments, into docs/api/, which is not committed.
 //
-// TypeDoc needs the compiler API of TypeScript 5, which the TypeScript 7 of this repository does not have. It is
+// TypeDoc needs the compiler API of TypeScript 6, which the TypeScript 7 of this repository does not have. It is
 // therefore installed separately, in this folder, on first use (decisions/0001-dependencies.md).
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

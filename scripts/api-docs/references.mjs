@@ -16,7 +16,7 @@ export const specifierOf = (name) => (name === 'index' ? 'distrokv' : `distrokv/
  * @returns {Reference[][][]}
  */
 export function findReferences(pages, types, urls) {
-  // This is the TypeScript 5 of this directory. An import would be checked against the repository's TypeScript 7.
+  // This is the TypeScript 6 of this directory. An import would be checked against the repository's TypeScript 7.
   const ts = createRequire(import.meta.url)('typescript');
   const entries = Object.keys(libraryEntries);
   // Each example is a block inside the one before it, so it may declare a name again. The compiler loads only the modules that
