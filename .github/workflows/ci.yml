@@ -30,6 +30,8 @@ jobs:
         with:
           go-version-file: .ci/etcd/go.mod
           cache: false
+      - uses: astral-sh/setup-uv@v7
+      - run: uv python install "$(cat bench/clients/python/.python-version)" && uv python dir --bin >> "$GITHUB_PATH"
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-version: 2.9.0-0

@@ -25,6 +25,17 @@ jobs:
         with:
           go-version-file: .ci/etcd/go.mod
           cache: false
+      - uses: astral-sh/setup-uv@v7
+      - run: uv python install "$(cat bench/clients/python/.python-version)" && uv python dir --bin >> "$GITHUB_PATH"
+      - uses: actions-rust-lang/setup-rust-toolchain@v1
+        with:
+          toolchain: '1.100'
+          cache: false
+      - run: apt-get update && apt-get install -y --no-install-recommends maven
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-version: 2.9.0-0
