@@ -79,6 +79,13 @@ test('`typesVersions` resolves every entry point for CommonJS projects in which 
   }
 });
 
+test('the types need no `esModuleInterop`', () => {
+  const files = fs.globSync('**/*.d.ts', { cwd: installed });
+  assert.ok(files.length > 0);
+  for (const file of files)
+    assert.doesNotMatch(fs.readFileSync(path.join(installed, file), 'utf8'), /^import (type )?\w+(,.*)? from 'node:/m, file);
+});
+
 test('the SBOM and the license notices list the bundled libraries', () => {
   const read = (name: string): string => fs.readFileSync(path.join(installed, 'dist', name), 'utf8');
   const { components } = JSON.parse(read('sbom.json')) as {

@@ -1,6 +1,7 @@
 // A worker thread that makes file calls one at a time, as a substitute for libuv's thread pool.
 //
 // It needs nothing from that pool, not even to start: its code is a string, because Node reads an entry file there.
+import type * as NodeFs from 'node:fs';
 import fs from 'node:fs';
 import { getBuiltinModule } from 'node:process';
 import type { Worker } from 'node:worker_threads';
@@ -12,7 +13,7 @@ type Name = (typeof NAMES)[number];
  * The functions of node:fs that a write to the Raft log can wait for. A descriptor must be closed through the object that
  * opened it, because a worker thread closes its own when it ends. `Stats` may lack their methods.
  */
-export type FileCalls = Pick<typeof fs, Name>;
+export type FileCalls = Pick<typeof NodeFs, Name>;
 
 type Callback = (error: Error | null, result?: unknown) => void;
 
