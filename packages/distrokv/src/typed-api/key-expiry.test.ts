@@ -68,6 +68,12 @@ class World {
     this.#cluster.machineNamed(name, SIZES).clock.wallOffsetMs += byMs;
   }
 
+  /** Holds back what one member sends to another, until the returned function is called. */
+  cut(from: string, to: string): () => void {
+    this.#cluster.cut(this.#cluster.machineNamed(from, SIZES), this.#cluster.machineNamed(to, SIZES));
+    return () => this.#cluster.heal();
+  }
+
   /** Starts a cluster, and returns a store for each member, beginning with the leader. */
   async startCluster(names: readonly string[]): Promise<{ names: string[]; stores: Store[]; stop: () => Promise<unknown> }> {
     const members = Object.fromEntries(names.map((name) => [name, `http://${name}:2380`]));
@@ -374,6 +380,36 @@ slowTest('a follower neither returns nor renews a key that the leader has not go
   assert.deepEqual(await world.until(follower.space('tokens/', text).keys().toArray()), ['2']);
   assert.ok(world.nowMs - startMs < 150, `the calls waited ${world.nowMs - startMs} ms for the other keys`);
   assert.equal(await world.until(follower.space('cache/', text).count()), 0);
+  await stop();
+});
+
+slowTest('a follower whose clock is behind neither returns nor renews an expired key', async () => {
+  const world = new World();
+  const { names, stores, stop } = await world.startCluster(['a', 'b', 'c']);
+  const [leader, follower] = stores as [Store, Store];
+  world.setClockAhead(names[1] as string, -3 * DAY_MS);
+  for (const folder of ['cache', 'tokens'])
+    await setExpiring(world, leader, folder, folder === 'cache' ? 20_000 : 5, new Date(world.nowMs + DAY_MS));
+  for (const name of names) world.slowDisk(10, name);
+  world.wallOffsetMs += 2 * DAY_MS;
+  assert.deepEqual(await world.until(Promise.all([follower.get('tokens/0'), follower.touch('tokens/1', '1h')])), [undefined, false]);
+  await stop();
+});
+
+slowTest('a follower that lags does not return a key that expired before it arrived', async () => {
+  const world = new World();
+  const { names, stores, stop } = await world.startCluster(['a', 'b', 'c']);
+  const [leader, follower] = stores as [Store, Store];
+  const deadline = new Date(world.nowMs + DAY_MS);
+  await setExpiring(world, leader, 'cache', 20_000, deadline);
+  const heal = world.cut(names[0] as string, names[1] as string);
+  await setExpiring(world, leader, 'tokens', 5, deadline);
+  for (const name of names) world.slowDisk(100, name);
+  world.wallOffsetMs += 2 * DAY_MS;
+  const value = follower.get('tokens/0');
+  await world.time.advance(50);
+  heal();
+  assert.equal(await world.until(value), undefined);
   await stop();
 });
 

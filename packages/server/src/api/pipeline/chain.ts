@@ -145,16 +145,12 @@ export class Chain {
         isAdmitted = true;
         if (sender.isTenant && !endpoint.isUrgent) release = sender.reserve(memoryOfCall(call));
       }
-      // The expiry barrier includes the read barrier.
-      const wait =
-        this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearize(waitsOutOutage(call)));
-      if (wait === undefined) result = endpoint.handler(request, call, principal);
+      if (barrier === 'none' && !this.#mightSeeExpired(endpoint, request)) result = endpoint.handler(request, call, principal);
       else {
         request = owned(request);
-        result = wait.then(
-          () => endpoint.handler(request, call, authorize(context, endpoint, request, call)),
-          endpoint.isInternal ? undefined : this.#onBarrierFailure,
-        );
+        result = replica
+          .linearize(waitsOutOutage(call))
+          .then(() => this.#afterReadBarrier(endpoint, request, call), endpoint.isInternal ? undefined : this.#onBarrierFailure);
       }
     } catch (error) {
       request = owned(request);
@@ -217,16 +213,22 @@ export class Chain {
     if (replica.outages.isLeaderless) throw replica.outages.streamError();
   }
 
-  /** Returns a promise if the request could observe an expired key that has not been deleted yet. */
-  #expiryBarrier(endpoint: Endpoint, request: unknown, call: ServerCall): Promise<void> | undefined {
-    const { expiry } = endpoint;
-    if (expiry === 'none' || !this.#expiry.isBehind() || !this.#expiry.isBehind(expiry(request, undefined))) return undefined;
+  /** Returns whether the request could observe an expired key that has not been deleted yet. */
+  #mightSeeExpired({ expiry }: Endpoint, request: unknown): boolean {
+    return expiry !== 'none' && this.#expiry.isBehind() && this.#expiry.isBehind(expiry(request, undefined));
+  }
+
+  /** Expired keys are looked for only now, because the barrier may have brought keys that this member did not know. */
+  #afterReadBarrier(endpoint: Endpoint, request: unknown, call: ServerCall): unknown {
     const context = this.#context;
-    const kept = owned(request);
-    return context.replica.linearize(waitsOutOutage(call)).then(() => {
-      const ranges = expiry(kept, authorize(context, endpoint, kept, call));
-      return this.#expiry.catchUp(ranges, call, context.admission.flowOf(call));
-    });
+    const principal = authorize(context, endpoint, request, call);
+    if (endpoint.expiry === 'none' || !this.#mightSeeExpired(endpoint, request)) return endpoint.handler(request, call, principal);
+    return this.#expiry
+      .catchUp(endpoint.expiry(request, principal), call, context.admission.flowOf(call))
+      .then(
+        () => endpoint.handler(request, call, authorize(context, endpoint, request, call)),
+        endpoint.isInternal ? undefined : this.#onBarrierFailure,
+      );
   }
 
   /**

@@ -6,7 +6,7 @@
 // wait for `catchUp` rather than see a key long after its time.
 //
 // A follower's sweep only checks that the leader has kept up, and deletes only the keys that its own requests wait for. It
-// reads the leader's clock for that, so that its own can neither end a TTL early nor hold up its requests.
+// trusts neither its own clock nor its own state for that: it reads the leader's clock, and passes the read barrier.
 //
 // One client's mass expiry must not delay the others. One small batch is in the log at a time, so writes pass between
 // batches. In a cluster, a rest follows each unless a request is waiting, so that slower followers keep up with applying
@@ -24,6 +24,8 @@ import { type Sweep, type SweepContext, Sweeper, isLeading } from './sweeper.ts'
 
 const LEASE_TICK_PERIOD_MS = 500;
 const SWEEP_PERIOD_MS = 100;
+/** A follower's sweep costs two requests to the leader. */
+const FOLLOWER_PERIOD_MS = 200;
 /**
  * The periods of sweeps and ticks start here and grow with the uptime, so that time also passes for an application
  * that runs only briefly and exits without closing its store.
@@ -137,7 +139,7 @@ export class ExpiryTask {
     return ranges.some(({ single, from }) => {
       if (!single || store.expiries.prefetch(from) !== undefined) return true;
       const deadline = store.expiries.get(from);
-      return deadline !== undefined && msUntil(deadline, this.now) <= 0;
+      return deadline !== undefined && (!isLeading(this.#context) || msUntil(deadline, this.now) <= 0);
     });
   }
 
@@ -187,14 +189,14 @@ export class ExpiryTask {
     return { wallMs, runningMs: store.expiries.runningMs };
   }
 
-  /** Asks for the leader's time only if this member's own says that a key is overdue. */
   async #hasLeaderKeptUp(): Promise<boolean> {
-    const { env, store } = this.#context;
-    const hasOverdue = async ({ wallMs, runningMs }: ClockReadings): Promise<boolean> => {
-      const earlier = { wallMs: wallMs - MAX_LEADER_DELAY_MS, runningMs: runningMs - MAX_LEADER_DELAY_MS };
-      return (await runInSlices(env, store.expiries.due(earlier, 1), undefined)).keys.length > 0;
-    };
-    return !(await hasOverdue(this.now)) || !(await hasOverdue(await this.#readLeaderClocks()));
+    const { env, replica, store } = this.#context;
+    // A request has already found an overdue key.
+    if (this.#wanted.size > 0) return false;
+    await replica.linearize();
+    const { wallMs, runningMs } = await this.#readLeaderClocks();
+    const earlier = { wallMs: wallMs - MAX_LEADER_DELAY_MS, runningMs: runningMs - MAX_LEADER_DELAY_MS };
+    return (await runInSlices(env, store.expiries.due(earlier, 1), undefined)).keys.length === 0;
   }
 
   #takeWanted(): Wanted[] {
@@ -248,7 +250,10 @@ export class ExpiryTask {
       return { keys: withoutRepeats(oldest, newest), isComplete };
     };
     return {
-      delayMs: () => (store.expiries.size === 0 ? Infinity : Math.max(MIN_PERIOD_MS, periodMs(SWEEP_PERIOD_MS))),
+      delayMs: () => {
+        if (store.expiries.size === 0) return Infinity;
+        return isLeading(this.#context) ? Math.max(MIN_PERIOD_MS, periodMs(SWEEP_PERIOD_MS)) : FOLLOWER_PERIOD_MS;
+      },
       wake: (isLeader) => {
         if (isLeader && this.#runningClock.elapsedMs > periodMs(TICK_PERIOD_MS))
           this.#runningClock.tick().catch((error: unknown) => logger.debug('failed to advance the running clock', { error }));
@@ -279,7 +284,9 @@ function withoutRepeats(keys: readonly keyspb.DueKey[], more: readonly keyspb.Du
 }
 
 function cannotExpire(): never {
-  throw new NotReady('the call would see expired keys, which cannot be deleted now; retry, and check the disks if this lasts');
+  throw new NotReady(
+    'the call would see expired keys, which cannot be deleted now; retry, and if this lasts, check the alarms and the disks',
+  );
 }
 
 /** Runs `steps` until they end or are no longer needed. */
