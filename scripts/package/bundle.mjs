@@ -79,7 +79,12 @@ async function write(root, folder, entryFiles, codeSplitting, plugins) {
     cwd: root,
     platform: 'node',
     // ES module builds can be tree-shaken. The CommonJS build of the AWS SDK would bring every operation of S3.
-    resolve: { mainFields: ['module', 'main'], conditionNames: ['module', 'node', 'import', 'default'] },
+    resolve: {
+      mainFields: ['module', 'main'],
+      conditionNames: ['module', 'node', 'import', 'default'],
+      // https-proxy-agent imports this addon for an option that we never set. An application's bundler would warn about it.
+      alias: { kerberos: false },
+    },
     external: [/^node:/, ...builtinModules, ...Object.keys(peerDependencies)],
     plugins: [
       ...plugins,

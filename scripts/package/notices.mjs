@@ -5,7 +5,9 @@ import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 
 /** Writes both files into `folder`. `files` are the paths of all modules in the bundle. */
 export function writeNotices(files, folder, { name, version }) {
-  const found = new Set(files.map((file) => /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(file)?.[0]).filter(Boolean));
+  // The ID of a module that the bundler has made up begins with a zero byte.
+  const real = files.filter((file) => !file.startsWith('\0'));
+  const found = new Set(real.map((file) => /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(file)?.[0]).filter(Boolean));
   const packages = [...found].sort();
   const components = packages.map((each) => sbomComponent(JSON.parse(readFileSync(`${each}/package.json`, 'utf8'))));
   const sbom = {
