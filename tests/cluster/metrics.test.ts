@@ -214,7 +214,7 @@ describe('the metrics of a three-member cluster', () => {
     writeFileSync(`${directory}/secret`, 'the secret of this test');
     mkdirSync(`${directory}/backup`);
     const files = ['--members-file=members', '--peer-secret-file=secret', '--backup-to=backup', '--audit-log-dir=audit', '--bcrypt-cost=4'];
-    const { cert, key } = await createCertificate('member');
+    const { cert, key } = await createCertificate('CN=member');
     writeFileSync(`${directory}/cert`, cert);
     writeFileSync(`${directory}/key`, key);
     const urls = [`--listen-client-urls=http://${client},https://${secure}`, `--listen-peer-urls=http://${peer}`];

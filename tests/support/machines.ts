@@ -27,7 +27,7 @@ for i in $2; do
   mount --bind "$1" $i/root/mnt/shared
   mount --rbind /dev $i/root/dev
   mount -t proc proc $i/root/proc
-  [ -e /usr/bin/node ] || ln -s /usr/local/bin/node $i/root/usr/bin/
+  [ ! -e /usr/local/bin/node ] || ln -sf /usr/local/bin/node $i/root/usr/bin/
 done
 echo ready
 cat
