@@ -1,6 +1,7 @@
 // Adapts the requests and responses of node:http (HTTP/1.1) and of the gRPC server (HTTP/2) to the protocol-independent
 // `HttpRequest` and `HttpResponse`.
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Duplex } from 'node:stream';
 import { utf8 } from '@distrokv/base';
 import type { HttpExchange } from '@distrokv/grpc';
 import type { SocketStream } from './socket-stream.ts';
@@ -11,6 +12,28 @@ export function headWithoutUpgrade({ method, url, rawHeaders }: IncomingMessage)
   for (let i = 0; i < rawHeaders.length; i += 2)
     if (!/^(connection|upgrade|http2-settings)$/i.test(rawHeaders[i] as string)) lines.push(`${rawHeaders[i]}: ${rawHeaders[i + 1]}`);
   return Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1');
+}
+
+/** The part of node:http's parser that it has no public option for. Bun and Deno may have no such parser. */
+interface ParsedConnection {
+  readonly parser?: { onIncoming: (incoming: IncomingMessage & { readonly upgrade: boolean }, keepAlive: boolean) => number };
+}
+
+/** Tells the parser that the message has no body, and that the rest of the connection is not HTTP. */
+const SKIP_BODY_AND_UPGRADE = 2;
+
+/**
+ * Makes node:http leave everything after the head of an upgrade request unparsed, so that the request can be parsed again.
+ * Declining the upgrade with `shouldUpgradeCallback` would silently drop the requests that are pipelined behind it.
+ */
+export function stopAtUpgrades(connection: Duplex): void {
+  const { parser } = connection as ParsedConnection;
+  if (parser === undefined) return;
+  const { onIncoming } = parser;
+  parser.onIncoming = (incoming, keepAlive) => {
+    const verdict = onIncoming(incoming, keepAlive);
+    return incoming.upgrade ? SKIP_BODY_AND_UPGRADE : verdict;
+  };
 }
 
 /**
@@ -93,10 +116,25 @@ export async function sendHttp1Response(outgoing: ServerResponse, response: Http
     outgoing.end(body);
     return;
   }
+  // Some clients parse each HTTP chunk as one message. Node would merge short messages and split long ones, so this writes the
+  // framing itself (RFC 9112 §7.1).
+  const isChunked = outgoing.chunkedEncoding;
+  outgoing.chunkedEncoding = false;
   for await (const chunk of body) {
     if (outgoing.destroyed) return;
-    await (isLong(chunk) ? writeLongChunk(outgoing, chunk) : write(outgoing, chunk));
+    if (isChunked) {
+      const size = isLong(chunk) ? await chunk.measure() : Buffer.byteLength(chunk);
+      // An empty chunk would end the response.
+      if (size === 0) continue;
+      await write(outgoing, `${size.toString(16)}\r\n`);
+    }
+    for await (const piece of isLong(chunk) ? chunk.pieces() : [chunk]) {
+      if (outgoing.destroyed) return;
+      await write(outgoing, piece);
+    }
+    if (isChunked) await write(outgoing, '\r\n');
   }
+  outgoing.chunkedEncoding = isChunked;
   outgoing.end();
 }
 
@@ -110,19 +148,6 @@ function write(outgoing: ServerResponse, data: string | Uint8Array): Promise<voi
     };
     outgoing.on('drain', resume).on('close', resume);
   });
-}
-
-/** Node would frame each piece as a chunk of its own, so this writes the framing itself (RFC 9112 §7.1). */
-async function writeLongChunk(outgoing: ServerResponse, chunk: LongChunk): Promise<void> {
-  const isChunked = outgoing.chunkedEncoding;
-  outgoing.chunkedEncoding = false;
-  if (isChunked) await write(outgoing, `${(await chunk.measure()).toString(16)}\r\n`);
-  for await (const piece of chunk.pieces()) {
-    if (outgoing.destroyed) return;
-    await write(outgoing, piece);
-  }
-  if (isChunked) await write(outgoing, '\r\n');
-  outgoing.chunkedEncoding = isChunked;
 }
 
 // --- HTTP/2 ---
