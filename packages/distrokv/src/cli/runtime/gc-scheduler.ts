@@ -171,12 +171,13 @@ export function tuneHeapGrowth(limitBytes: number): void {
 /** Returns a function that tells how many full collections V8 has run since this call. */
 export function countFullCollections(): () => number {
   let count = 0;
-  // Only a full collection frees a registered object. Unlike a `PerformanceObserver`, this costs nothing in the other collections.
+  // V8 allocates a symbol in the old generation, so only a full collection frees it. Unlike a `PerformanceObserver`, this costs
+  // nothing in the other collections.
   const registry: FinalizationRegistry<undefined> = new FinalizationRegistry(() => {
     count++;
-    registry.register({}, undefined);
+    registry.register(Symbol(), undefined);
   });
-  registry.register({}, undefined);
+  registry.register(Symbol(), undefined);
   // The returned function shares this scope, and so keeps the registry alive.
   return () => count;
 }
