@@ -23,7 +23,7 @@ export const backupMutations: readonly Mutation[] = [
     find: '!entries.every(isTimekeeping)',
     replace: 'false',
     scenario: 'backup-closes',
-    ciSeed: 1,
+    ciSeed: 15,
   },
   {
     name: 'backup: a target that cannot be read counts as empty',

@@ -22,6 +22,7 @@ const plan = (seed: number, features: readonly FeatureName[] = drawFeatures(seed
 /** Together, these plans have every kind of fault. If a new kind is missing from them, add a seed that draws it. */
 export const CI_PLANS: readonly CiPlan[] = [
   plan(15),
+  plan(25),
   plan(26),
   plan(39),
   plan(97, []),
@@ -48,7 +49,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   'job-failures': [88],
   'job-steps': [1, 98],
   repair: [3],
-  'periodic-sync': [1, 2, 5, 7],
+  'periodic-sync': [1, 2, 3, 4, 10],
   'exactly-once': [36],
   'batched-gets': [56],
   records: [1, 5],
@@ -65,7 +66,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   'backup-faults': [225],
   'backup-clones': [15],
   'backup-weeks': [35],
-  'backup-closes': [1, 2, 3],
+  'backup-closes': [1, 2, 3, 15],
   standby: [46],
   'low-space': [82],
   // In the second, every disk is lost while the witness would still be writing.
@@ -73,7 +74,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   sweep: [13],
   honest: [26],
   tenants: [72],
-  order: [1, 4],
+  order: [1, 4, 23],
   // Each of these reaches a past bug.
   thresholds: [1, 3, 17],
   'wide-area': [76],

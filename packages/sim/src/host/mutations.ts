@@ -63,7 +63,7 @@ export const mutations: readonly Mutation[] = [
     file: 'raft/dist/leader.js',
     find: '? log.stableIndex :',
     replace: '? log.lastIndex :',
-    ciSeed: 12,
+    ciSeed: 25,
   },
   // --- Fail-stop ---
   // A lab uses the last.
@@ -523,7 +523,7 @@ export const mutations: readonly Mutation[] = [
     find: 'PERIODIC_SYNC_MS, () => this.#requestSync()',
     replace: 'PERIODIC_SYNC_MS, () => {}',
     scenario: 'periodic-sync',
-    ciSeed: 2,
+    ciSeed: 10,
   },
   {
     name: 'periodic sync: a flush gets ahead of the log',
@@ -547,7 +547,7 @@ export const mutations: readonly Mutation[] = [
     find: 'await log.whenDurable(logIndex(mark.index));',
     replace: '',
     scenario: 'periodic-sync',
-    ciSeed: 5,
+    ciSeed: 3,
   },
   {
     name: 'periodic sync: the fence of a lock is not synced',
@@ -563,7 +563,7 @@ export const mutations: readonly Mutation[] = [
     find: 'await this.#session.sync();',
     replace: ';',
     scenario: 'periodic-sync',
-    ciSeed: 7,
+    ciSeed: 4,
   },
   // --- The feature level ---
   {
@@ -581,7 +581,7 @@ export const mutations: readonly Mutation[] = [
     find: 'this.#options.isSoleMember()',
     replace: 'true',
     scenario: 'order',
-    ciSeed: 4,
+    ciSeed: 23,
   },
   // --- Bugs that appear only beyond a size or a time (scenarios/thresholds.ts) ---
   {
