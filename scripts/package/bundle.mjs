@@ -91,6 +91,7 @@ async function write(root, folder, entryFiles, codeSplitting, plugins) {
       facades,
       compiledByTypeScript,
       plainMembers(root),
+      lazySubcommands,
       builtinsByCall,
       requireWithoutUrl,
       prefixedWorkers,
@@ -170,6 +171,20 @@ const builtinsByCall = {
     );
     // This chunk runs first for every entry point. No line moves, so the source maps stay valid.
     return { code: name === 'rolldown-runtime' ? nodeCheck + taken : taken, map: null };
+  },
+};
+
+/** commander imports node:child_process for subcommands that are separate programs, of which we have none. */
+const lazySubcommands = {
+  name: 'lazy-subcommands',
+  transform: {
+    filter: { id: /node_modules[\\/]commander[\\/]lib[\\/]command\.js$/ },
+    handler: (code) => ({
+      code: code
+        .replace("import childProcess from 'node:child_process';", '')
+        .replaceAll('childProcess.', "process.getBuiltinModule('node:child_process')."),
+      map: null,
+    }),
   },
 };
 
