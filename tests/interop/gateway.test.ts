@@ -297,6 +297,9 @@ describe('raw HTTP/1.1 requests', () => {
     assert.deepEqual(statuses(await send(2, post('/v3/kv/range', '{"key":"YQ=="}', upgradeHeaders), range)), ['200', '200']);
     const pipelined = range + range + post('/v3/kv/range', '{"key":"YQ=="}', upgradeHeaders) + range;
     assert.deepEqual(statuses(await send(4, pipelined)), ['200', '200', '200', '200']);
+    const offers = post('/v3/kv/range', '{"key":"YQ=="}', upgradeHeaders).repeat(30);
+    assert.equal(statuses(await send(30, offers)).length, 30);
+    assert.doesNotMatch(cluster.process(0).output, /MaxListenersExceeded/);
   });
 
   test('a request with ambiguous framing is rejected with status 400', async () => {
