@@ -75,7 +75,9 @@ class World {
   }
 
   /** Starts a cluster, and returns a store for each member, beginning with the leader. */
-  async startCluster(names: readonly string[]): Promise<{ names: string[]; stores: Store[]; stop: () => Promise<unknown> }> {
+  async startCluster(
+    names: readonly string[],
+  ): Promise<{ names: string[]; servers: OwnServer[]; stores: Store[]; stop: () => Promise<unknown> }> {
     const members = Object.fromEntries(names.map((name) => [name, `http://${name}:2380`]));
     const running = new Map<string, OwnServer>();
     for (const name of names) running.set(name, await this.start({ name, members }));
@@ -87,7 +89,7 @@ class World {
     const stores = ordered.map((name) => this.storeOf(name, running));
     const stop = (): Promise<unknown> =>
       this.until(Promise.all([...stores.map((store) => store.close()), ...servers.map((each) => each.stop({ graceMs: 0 }))]));
-    return { names: ordered, stores, stop };
+    return { names: ordered, servers: ordered.map((name) => running.get(name) as OwnServer), stores, stop };
   }
 
   /** Returns a store that calls only the member `name`, whenever that is running. */
@@ -398,7 +400,7 @@ slowTest('a follower whose clock is behind neither returns nor renews an expired
 
 slowTest('a follower that lags does not return a key that expired before it arrived', async () => {
   const world = new World();
-  const { names, stores, stop } = await world.startCluster(['a', 'b', 'c']);
+  const { names, servers, stores, stop } = await world.startCluster(['a', 'b', 'c']);
   const [leader, follower] = stores as [Store, Store];
   const deadline = new Date(world.nowMs + DAY_MS);
   await setExpiring(world, leader, 'cache', 20_000, deadline);
@@ -407,9 +409,14 @@ slowTest('a follower that lags does not return a key that expired before it arri
   for (const name of names) world.slowDisk(100, name);
   world.wallOffsetMs += 2 * DAY_MS;
   const value = follower.get('tokens/0');
+  await world.time.advance(450);
+  const put = servers[1]
+    ?.connect('member')
+    .unary(pb.KV.methods.put, { key: utf8('tokens/1'), value: utf8('x'), lease: 0n, prevKv: true, ignoreValue: false, ignoreLease: false });
   await world.time.advance(50);
   heal();
   assert.equal(await world.until(value), undefined);
+  assert.equal((await world.until(put ?? assert.fail())).prevKv, undefined);
   await stop();
 });
 

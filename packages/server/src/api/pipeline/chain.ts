@@ -63,9 +63,9 @@ interface Endpoint extends Policy<unknown, unknown> {
 
 export class Chain {
   readonly #context: ServiceContext;
-  readonly #expiry: Pick<ExpiryTask, 'catchUp' | 'isBehind'>;
+  readonly #expiry: Pick<ExpiryTask, 'catchUp' | 'isBehind' | 'mayLackKeys'>;
 
-  constructor(context: ServiceContext, expiry: Pick<ExpiryTask, 'catchUp' | 'isBehind'>) {
+  constructor(context: ServiceContext, expiry: Pick<ExpiryTask, 'catchUp' | 'isBehind' | 'mayLackKeys'>) {
     this.#context = context;
     this.#expiry = expiry;
   }
@@ -145,7 +145,9 @@ export class Chain {
         isAdmitted = true;
         if (sender.isTenant && !endpoint.isUrgent) release = sender.reserve(memoryOfCall(call));
       }
-      if (barrier === 'none' && !this.#mightSeeExpired(endpoint, request)) result = endpoint.handler(request, call, principal);
+      const mayMissExpiry = endpoint.expiry !== 'none' && this.#expiry.mayLackKeys;
+      if (barrier === 'none' && !mayMissExpiry && !this.#mightSeeExpired(endpoint, request))
+        result = endpoint.handler(request, call, principal);
       else {
         request = owned(request);
         result = replica

@@ -73,6 +73,8 @@ export class ExpiryTask {
   readonly #wanted = new FairQueue<Wanted>();
   #waitingRequests = 0;
   #swept: Instant = { monotonicMs: -Infinity, wallMs: -Infinity };
+  /** A follower has applied everything that was committed at this monotonic time. */
+  #currentAtMs = -Infinity;
 
   constructor(context: ExpiryContext) {
     const { config, env, replica, store } = context;
@@ -129,6 +131,12 @@ export class ExpiryTask {
   get writeTimes(): Omit<keyspb.WriteCommand, 'request'> {
     const { wallMs, runningMs } = this.now;
     return { wallMs, runningMs: runningMs + 1, marginMs: this.#context.replica.isCurrent ? 0 : MAX_RUNNING_TICK_MS };
+  }
+
+  /** Whether this member may lag so far that keys have expired which it does not know yet, and which `isBehind` would miss. */
+  get mayLackKeys(): boolean {
+    const { env, store } = this.#context;
+    return store.expiries.size > 0 && !isLeading(this.#context) && env.clock.monotonicMs() - this.#currentAtMs > MAX_SWEEP_AGE_MS;
   }
 
   /** Returns whether a request might see an overdue key in `ranges`, or in the whole store. */
@@ -193,9 +201,10 @@ export class ExpiryTask {
     const { env, replica, store } = this.#context;
     // A request has already found an overdue key.
     if (this.#wanted.size > 0) return false;
-    await replica.linearize();
-    const { wallMs, runningMs } = await this.#readLeaderClocks();
-    const earlier = { wallMs: wallMs - MAX_LEADER_DELAY_MS, runningMs: runningMs - MAX_LEADER_DELAY_MS };
+    const startMs = env.clock.monotonicMs();
+    const [{ wallMs }] = await Promise.all([this.#readLeaderClocks(), replica.linearize()]);
+    this.#currentAtMs = startMs;
+    const earlier = { wallMs: wallMs - MAX_LEADER_DELAY_MS, runningMs: store.expiries.runningMs - MAX_LEADER_DELAY_MS };
     return (await runInSlices(env, store.expiries.due(earlier, 1), undefined)).keys.length === 0;
   }
 
@@ -257,7 +266,7 @@ export class ExpiryTask {
       wake: (isLeader) => {
         if (isLeader && this.#runningClock.elapsedMs > periodMs(TICK_PERIOD_MS))
           this.#runningClock.tick().catch((error: unknown) => logger.debug('failed to advance the running clock', { error }));
-        return true;
+        return replica.leader !== undefined;
       },
       batch: async () => {
         const [instant, isLeader] = [this.#instant, isLeading(this.#context)];
