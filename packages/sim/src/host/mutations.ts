@@ -581,7 +581,7 @@ export const mutations: readonly Mutation[] = [
     find: 'this.#options.isSoleMember()',
     replace: 'true',
     scenario: 'order',
-    ciSeed: 23,
+    ciSeed: 6,
   },
   // --- Bugs that appear only beyond a size or a time (scenarios/thresholds.ts) ---
   {
