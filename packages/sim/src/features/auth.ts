@@ -4,6 +4,7 @@ import { authpb, etcdserverpb as pb } from '@distrokv/proto';
 import { pick } from '../random-choice.ts';
 import { expectDenied } from '../workload/access-probes.ts';
 import { untilHealthy, untilLeader } from '../world/health.ts';
+import { withPeerSecret } from '../world/members-file.ts';
 import type { World } from '../world/world.ts';
 import type { Feature } from './feature.ts';
 
@@ -12,13 +13,17 @@ export const USER = 'app';
 const PASSWORD = 'correct horse';
 const PROBE_PERIOD_MS = 200;
 
-export const auth: Feature = ({ world, random }) => ({
-  setUp: () => enableAuthentication(world),
+export const auth: Feature = ({ world, plan, random }) => {
+  // The direct transport treats every peer as proven, and automatic membership brings its own secret.
+  if (plan.features.includes('grpc') && !plan.features.includes('auto-membership')) world.machines.forEach(withPeerSecret);
+  return {
+    setUp: () => enableAuthentication(world),
 
-  async run() {
-    for (; !world.isHealing; await world.sleep(PROBE_PERIOD_MS)) world.spawn(() => expectDenied(world, pick(random, world.machines)));
-  },
-});
+    async run() {
+      for (; !world.isHealing; await world.sleep(PROBE_PERIOD_MS)) world.spawn(() => expectDenied(world, pick(random, world.machines)));
+    },
+  };
+};
 
 /** Adds root and `USER`, and gives their credentials to the world's sessions. */
 export async function enableAuthentication(world: World): Promise<void> {
