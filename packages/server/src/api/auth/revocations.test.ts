@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { fromUtf8, messageOf, utf8 } from '@distrokv/base';
 import { type Service, authpb, etcdserverpb as pb, health, usage, v3electionpb, v3lockpb } from '@distrokv/proto';
 import { clientServices, policies } from '../pipeline/methods.ts';
-import { type Caller, Tenants, prefixOf } from '../../test-support/tenants.ts';
+import { type Caller, PASSWORD, Tenants, prefixOf } from '../../test-support/tenants.ts';
 import { slowTest } from '../../test-support/tier.ts';
 
 const auth = pb.Auth.methods;
@@ -199,4 +199,34 @@ test('every streaming method states what its caller needs throughout', () => {
   const without = streams.filter(({ path }) => policies.get(path)?.throughout === undefined);
   // The Watch service checks each watcher by itself, and anyone may watch the health.
   assert.deepEqual(without, [pb.Watch.methods.watch, health.Health.methods.watch]);
+});
+
+test('a campaign that is ended for its token leaves the key with which its repetition waits', async (t) => {
+  const names = ['n1', 'n2', 'n3'];
+  const tenants = await Tenants.start(t, { names });
+  const { members, servers } = tenants;
+  const root = await tenants.enable();
+  const { id: lease } = await root.call(pb.Lease.methods.leaseGrant, { ttl: 600 });
+  const first = await root.call(election.campaign, { name: utf8('shop/leader') });
+  await members.stop(...servers.splice(2));
+  await members.time.advance(5000);
+  // When n3 catches up, this change makes it check the campaign's token before it has applied the login.
+  await root.call(auth.userRevokeRole, { name: 'billing', role: 'billing' });
+  const { token } = await tenants.connect().call(auth.authenticate, { name: 'shop', password: PASSWORD });
+  for (const name of ['n1', 'n2']) members.setPartition('n3', name, true);
+  const cluster = names.map((name) => `${name}=http://${name}:2380`).join();
+  servers.push(await members.start('n3', 'http://n3:2380', cluster, { bcryptCost: 4 }));
+  const request = { name: utf8('shop/leader'), lease };
+  const [near, far] = [tenants.connect('n1', token), tenants.connect('n3', token)];
+  // A member accepts connections only while it has no leader, or has caught up.
+  await members.time.advance(3000);
+  await far.call(pb.Maintenance.methods.status, {}).catch(() => undefined);
+  for (const name of ['n1', 'n2']) members.setPartition('n3', name, false);
+  while (members.machine('n3').process?.running?.member.raft.leader === undefined) await members.time.advance(0.1);
+  const failed = assert.rejects(far.send(election.campaign, request), { code: 'unauthenticated' });
+  const repeated = failed.then(() => near.send(election.campaign, request));
+  await members.time.advance(2000);
+  await root.call(election.resign, { leader: first.leader });
+  const { leader } = await members.waitFor(repeated);
+  assert.equal((await near.call(election.leader, request)).kv?.createRevision, leader?.rev);
 });

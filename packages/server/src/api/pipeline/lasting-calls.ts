@@ -46,6 +46,8 @@ export function abortIfRevoked(
     onRevoked: (error) => {
       const status = statusOf(context, error) as GrpcError;
       onAbort?.(status);
+      // Clients log in again and repeat the call. If a wait then left its queue, it would delete the key of that repetition.
+      if (status.code === 'unauthenticated') context.redirector.abandon(call);
       call.abort(status);
     },
   });
