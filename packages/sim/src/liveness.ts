@@ -134,7 +134,12 @@ export class LivenessPhase {
     const listed = [...(addresses?.values() ?? [])].flat();
     for (const machine of this.#core) {
       const url = machine.peerUrls.find((each) => listed.includes(each));
-      if (machine.disk.isCorrupt && machine.peerUrls.length > 1 && url !== undefined) machine.peerUrls = [url];
+      if (!machine.disk.isCorrupt || machine.peerUrls.length === 1 || url === undefined) continue;
+      machine.peerUrls = [url];
+      // A process that is already trying to join would keep its old address.
+      if (machine.process === undefined || isUp(machine)) continue;
+      machine.crash('killed');
+      machine.start();
     }
   }
 

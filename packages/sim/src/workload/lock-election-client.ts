@@ -126,8 +126,13 @@ export class LockElectionClient {
     const lease = this.#lease;
     const value = this.#nextValue();
     const call = enqueueCall(name, lease, value);
-    const result = await this.#send(call, `campaigns for ${name}`, timeoutMs, (channel, options) =>
-      channel.unary(ELECTION.campaign, { name: utf8(name), lease, value }, options),
+    const result = await this.#send(
+      call,
+      `campaigns for ${name}`,
+      timeoutMs,
+      (channel, options) => channel.unary(ELECTION.campaign, { name: utf8(name), lease, value }, options),
+      // A campaign that the session has repeated after a new login finds the key that its first attempt has created.
+      (reply, won) => isSameResult(reply, won) || (reply.kind === 'response' && reply.response.header?.revision === won.leader?.rev),
     );
     const leader = result?.response.leader;
     if (result && leader) this.#recordClaim({ name, key: leader.key, rev: leader.rev, lease }, result);

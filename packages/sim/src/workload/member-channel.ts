@@ -3,7 +3,7 @@
 import { type CallOptions, type Channel, type ClientStream, GrpcError } from '@distrokv/grpc';
 import { type Method, NUMBER_PROBE, NumberedWrite, etcdserverpb as pb } from '@distrokv/proto';
 import { type InvokeOptions, UNARY_METHODS, invoke } from '../api/invoke.ts';
-import { type Call, type Response, describeCall, describeReply } from '../api/calls.ts';
+import { type Call, type Reply, type Response, canonicalJson, describeCall, describeReply } from '../api/calls.ts';
 import { CLIENT_LATENCY_MS } from '../world/direct-channel.ts';
 import type { Machine } from '../world/machine.ts';
 import { outcomeOf } from './api-client.ts';
@@ -18,6 +18,16 @@ const DEFAULT_TIMEOUT_MS = 5000;
 const KINDS = new Map(Object.entries(UNARY_METHODS).map(([kind, { path }]) => [path, kind]));
 /** A delayed call still reaches its member after the caller has given up. */
 const DELIVERY_TIMEOUT_MS = 15_000;
+
+/** A member that is told to skip the count may stop counting anywhere after the keys that it returns. */
+function matchesUncounted(answer: pb.RangeResponse): (reply: Reply) => boolean {
+  return (reply) =>
+    reply.kind === 'response' &&
+    'count' in reply.response &&
+    answer.count >= answer.kvs.length &&
+    answer.count <= reply.response.count &&
+    canonicalJson({ ...reply.response, count: answer.count }) === canonicalJson(answer);
+}
 
 export class MemberChannel implements Channel {
   readonly target: string;
@@ -63,6 +73,8 @@ export class MemberChannel implements Channel {
           timeout.cancel();
           signal?.removeEventListener('abort', cancel);
           const outcome = outcomeOf(result);
+          if (result.kind === 'answered' && metadata['count'] === 'none')
+            entry.matches = matchesUncounted(result.answer as pb.RangeResponse);
           history.end(entry, outcome, time.monotonicMs());
           trace.note(name, outcome.kind === 'answered' ? `response: ${describeReply(outcome.reply)}` : `${outcome.kind}: ${outcome.why}`);
           if (result.kind === 'answered') resolve(result.answer);
