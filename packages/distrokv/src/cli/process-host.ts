@@ -206,6 +206,10 @@ function onStopRequest(needsParent: boolean, listener: StopListener): void {
   const signals = ['SIGINT', 'SIGTERM', 'SIGBREAK', ...(isDetachedFromTerminal() ? [] : ['SIGHUP'])];
   for (const signal of signals) process.on(signal, () => request(signal));
   const onParentGone = (): void => request('the parent process is gone');
-  if (needsParent && process.connected === false) onParentGone();
-  else process.once('disconnect', onParentGone);
+  const followParent = (): void => void process.once('disconnect', onParentGone);
+  // A parent that has disconnected during the start wants this process to go on. Node may not have read that yet, but does so
+  // between two immediates.
+  if (!needsParent) setImmediate(() => setImmediate(followParent));
+  else if (process.connected === false) onParentGone();
+  else followParent();
 }
