@@ -555,7 +555,7 @@ export const mutations: readonly Mutation[] = [
     find: 'await session.sync();',
     replace: ';',
     scenario: 'periodic-sync',
-    ciSeed: 5,
+    ciSeed: 1,
   },
   {
     name: 'periodic sync: the fence of a job is not synced',
