@@ -220,7 +220,7 @@ test('a campaign that is ended for its token leaves the key with which its repet
   const [near, far] = [tenants.connect('n1', token), tenants.connect('n3', token)];
   // A member accepts connections only while it has no leader, or has caught up.
   await members.time.advance(3000);
-  await far.call(pb.Maintenance.methods.status, {}).catch(() => undefined);
+  await far.call(health.Health.methods.check, {});
   for (const name of ['n1', 'n2']) members.setPartition('n3', name, false);
   while (members.machine('n3').process?.running?.member.raft.leader === undefined) await members.time.advance(0.1);
   const failed = assert.rejects(far.send(election.campaign, request), { code: 'unauthenticated' });
