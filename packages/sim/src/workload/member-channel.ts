@@ -19,7 +19,7 @@ const KINDS = new Map(Object.entries(UNARY_METHODS).map(([kind, { path }]) => [p
 /** A delayed call still reaches its member after the caller has given up. */
 const DELIVERY_TIMEOUT_MS = 15_000;
 
-/** A member that is told to skip the count may stop counting anywhere after the keys that it returns. */
+/** Accepts any count between the number of returned keys and the true one, because the request asked to skip the count. */
 function matchesUncounted(answer: pb.RangeResponse): (reply: Reply) => boolean {
   return (reply) =>
     reply.kind === 'response' &&
