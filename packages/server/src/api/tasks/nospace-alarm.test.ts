@@ -183,6 +183,21 @@ test('an alarm that was proposed before a restart and committed after it is disa
   assert.deepEqual(alarmsAt(restarted), []);
 });
 
+test('an alarm that is raised again just after it was disarmed does not count as manual', async () => {
+  const { replicas, members } = await cluster(1, 5);
+  const member = members.get(1) as ServedMember;
+  await replicas.time.advance(10_000);
+  member.alarm.raise();
+  await replicas.time.advance(100);
+  while (alarmsAt(member).length > 0) await replicas.time.advance(10);
+  // The new alarm is committed only after the next periodic check, which is the first to run since the disarming.
+  replicas.member(1).env.fs.delayBy((kind) => (kind === 'sync' ? replicas.time.timers.sleep(1500) : undefined));
+  member.alarm.raise();
+  while (alarmsAt(member).length === 0) await replicas.time.advance(10);
+  await replicas.time.advance(10_000);
+  assert.deepEqual(alarmsAt(member), []);
+});
+
 test('low disk space limits the proposals in flight, and queued puts are rejected when the disk fills up', async () => {
   const { replicas, members } = await cluster(1, 6);
   const { env, replica } = replicas.member(1);

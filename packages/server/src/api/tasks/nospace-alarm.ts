@@ -90,6 +90,8 @@ export class NospaceAlarm {
   }
 
   raise(): void {
+    // A disarming that was noticed only later would forget this request, and the new alarm would then count as manual.
+    this.#noticeChange();
     if (this.#isActive || this.#isOverridden) return;
     if (!this.#hasRequestedRaise) this.#context.logger.warn('out of space: raising the NOSPACE alarm', {});
     this.#hasRequestedRaise = true;
@@ -98,11 +100,10 @@ export class NospaceAlarm {
 
   #check(): void {
     const { config, space } = this.#context;
-    const isActive = this.#isActive;
     if (!space.isFull) this.#isOverridden = false;
-    if (isActive !== this.#wasActive) this.#onAlarmChanged(isActive);
+    this.#noticeChange();
     if (space.isFull) this.raise();
-    else if (isActive && !this.#isManual && (config.autoDisarm ?? true) && !isAtQuota(this.#context)) this.#disarm();
+    else if (this.#isActive && !this.#isManual && (config.autoDisarm ?? true) && !isAtQuota(this.#context)) this.#disarm();
   }
 
   #warn(): void {
@@ -118,7 +119,9 @@ export class NospaceAlarm {
     this.#propose(pb.AlarmAction.DEACTIVATE);
   }
 
-  #onAlarmChanged(isActive: boolean): void {
+  #noticeChange(): void {
+    const isActive = this.#isActive;
+    if (isActive === this.#wasActive) return;
     this.#wasActive = isActive;
     if (!isActive) {
       this.#isOverridden = this.#context.space.isFull && !this.#hasRequestedDisarm;
