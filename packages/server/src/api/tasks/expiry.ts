@@ -5,8 +5,10 @@
 // start, after a stall of the process, or when very many keys are due at once. Requests therefore check `isBehind`, and
 // wait for `catchUp` rather than see a key long after its time.
 //
-// A follower's sweep only checks that the leader has kept up, and deletes only the keys that its own requests wait for. It
+// A follower's sweep only checks that the leader has kept up, and deletes nothing unless its own requests wait for a key. It
 // trusts neither its own clock nor its own state for that: it reads the leader's clock, and passes the read barrier.
+//
+// Invariant: as long as the due keys fit in one batch, none is deleted before a key with an earlier deadline on its clock.
 //
 // One client's mass expiry must not delay the others. One small batch is in the log at a time, so writes pass between
 // batches. In a cluster, a rest follows each unless a request is waiting, so that slower followers keep up with applying
@@ -208,6 +210,16 @@ export class ExpiryTask {
     return (await runInSlices(env, store.expiries.due(earlier, 1), undefined)).keys.length === 0;
   }
 
+  /** Returns the keys that must not outlast `keys`, or none in a mass expiry, where the leader is deleting them already. */
+  async #dueNoLaterThan(keys: readonly keyspb.DueKey[]): Promise<readonly keyspb.DueKey[]> {
+    if (keys.length === 0) return [];
+    const { env, store } = this.#context;
+    const latestMs = (isWall: boolean): number =>
+      Math.max(0, ...keys.filter(({ wallClock }) => wallClock === isWall).map(({ atMs }) => atMs));
+    const due = await runInSlices(env, store.expiries.due({ wallMs: latestMs(true), runningMs: latestMs(false) }), undefined);
+    return due.isComplete ? due.keys : [];
+  }
+
   #takeWanted(): Wanted[] {
     const taken: Wanted[] = [];
     for (let count = 0; count < KEYS_OUT_OF_TURN;) {
@@ -274,7 +286,7 @@ export class ExpiryTask {
         const wanted = this.#takeWanted();
         // An earlier batch may have deleted a wanted key, which must not enter the log again after a purge.
         const awaited = wanted.flatMap((one) => one.keys).filter(({ key }) => store.expiries.get(key) !== undefined);
-        const keys = withoutRepeats(due, awaited);
+        const keys = withoutRepeats(isLeader ? due : await this.#dueNoLaterThan(awaited), awaited);
         if (keys.length > 0) await replica.propose({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys } });
         for (const one of wanted) one.isDeleted = true;
         if (isComplete) this.#swept = instant;
