@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
 import { type Env, SimulatedTime, createMemoryEnv, silentLogger } from '@distrokv/env';
-import { type Pair, type Store, type TtlClock, storeOn, text } from '@distrokv/kv';
+import { type Pair, type Store, type Transaction, type TtlClock, indexed, storeOn, text } from '@distrokv/kv';
 import { type Method, browse, etcdserverpb as pb, keyspb, kvservice, v3electionpb } from '@distrokv/proto';
 import { OwnChannel, type OwnServer } from '@distrokv/server';
 import { Cluster } from '@distrokv/sim/cluster';
@@ -329,6 +329,72 @@ slowTest('a mass expiry delays only the calls that could observe its keys', asyn
     assert.ok((await world.until(staleCount('b'))) > 0, 'neither the calls nor a later expiry waited for the mass expiry');
     assert.equal((await world.until(all)).count, 0);
   });
+});
+
+slowTest('a call that reads at the revision of its first request sees no overdue key in a mass expiry', async () => {
+  const world = new World();
+  await world.run(async (kv) => {
+    const people = indexed(kv.space('people/', text), { version: 1, indexes: { name: { key: (name) => name } } });
+    await world.until(people.migrate());
+    const lasting = Array.from({ length: 200 }, (_, i) => `lasting/${i}`);
+    const afterAnotherRead = <T>(read: (tx: Transaction<string, string>) => Promise<T>): Promise<T> =>
+      kv.transaction(async (tx) => (await tx.get('other'), read(tx)));
+    /** Each resolves to how many of the expired keys it has seen. */
+    const calls: Readonly<Record<string, () => Promise<number>>> = {
+      getMany: async () => (await kv.getMany([...lasting, 'tokens/1'])).filter((value) => value !== undefined).length,
+      'tx.get': () => afterAnotherRead(async (tx) => Number((await tx.get('tokens/1')) !== undefined)),
+      'tx.list': () => afterAnotherRead(async (tx) => (await tx.list({ prefix: 'tokens/', limit: 1 })).length),
+      'tx.by': () => afterAnotherRead(async (tx) => (await tx.in(people).by.name.list()).length),
+    };
+    for (const [name, call] of Object.entries(calls)) {
+      const ttl = new Date(world.nowMs + DAY_MS);
+      world.slowDisk(0);
+      await setExpiring(world, kv, 'cache', 5000, ttl);
+      await setExpiring(world, kv, 'tokens', 50, ttl);
+      await world.until(people.set('ada', 'Ada', { ttl }));
+      assert.ok((await world.until(call())) > 0, name);
+      world.slowDisk(10);
+      world.wallOffsetMs += 2 * DAY_MS;
+      assert.equal(await world.until(call()), 0, name);
+      await world.until(kv.count());
+    }
+  });
+});
+
+test('a transaction that only reads is repeated at most once, however long it takes and however many of its keys expire', async () => {
+  const world = new World();
+  await world.run(async (kv) => {
+    const sessions = Array.from({ length: 60 }, (_, i): Pair<string, string> => [`sessions/${i}`, '1', { ttl: `${i + 1}s` }]);
+    await world.until(kv.setMany(sessions));
+    let attempts = 0;
+    const report = kv.transaction(async (tx) => {
+      attempts++;
+      await tx.get('other');
+      const found = await tx.list({ prefix: 'sessions/' });
+      await world.time.timers.sleep(12_500);
+      return found.length;
+    });
+    await world.time.advance(30_000);
+    assert.deepEqual([await world.until(report), attempts], [48, 2]);
+  });
+});
+
+slowTest('a follower deletes no key before one with an earlier deadline', async () => {
+  const world = new World();
+  const { names, stores, stop } = await world.startCluster(['a', 'b', 'c']);
+  const [leader, follower] = stores as [Store, Store];
+  const atMs = world.nowMs + DAY_MS;
+  await world.until(leader.set('record', 'x', { ttl: new Date(atMs) }));
+  await world.until(leader.set('entry', 'x', { ttl: new Date(atMs + 1000) }));
+  const deletions = leader.watch()[Symbol.asyncIterator]();
+  const first = deletions.next();
+  await world.time.advance(1050);
+  // The follower's request arrives before the leader's next sweep.
+  for (const name of names) world.setClockAhead(name, 2 * DAY_MS);
+  assert.equal(await world.until(follower.get('entry')), undefined);
+  const [one, other] = [(await world.until(first)).value, (await world.until(deletions.next())).value];
+  assert.ok(one?.key === 'record' || one?.revision === other?.revision, 'the record has outlived its entry');
+  await stop();
 });
 
 for (const names of [['a'], ['a', 'b', 'c']]) {

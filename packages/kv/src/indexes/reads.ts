@@ -1,5 +1,6 @@
 // Reads by an index. Entries, records and the definition are read at one revision, and each entry is checked against its record.
 import { messageOf, quote } from '@distrokv/base';
+import type { mvccpb } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { KvError, orRolledBack } from '../errors.ts';
 import { type Range, isWithin, singleKeyRange } from '../key-range.ts';
@@ -174,7 +175,7 @@ export class RecordReader<V, K> {
   }
 
   /** A `revision` of 0 is the current one. */
-  async read(ids: readonly Uint8Array[], revision: number): Promise<readonly (Stored | undefined)[]> {
+  async read(ids: readonly Uint8Array[], revision: number): Promise<readonly (mvccpb.KeyValue | undefined)[]> {
     const [table, index, { at, signal }] = [this.#table, this.#index, this.#options];
     if (this.#view === undefined && isUnchanged(table, revision, signal) && table.view?.complete.includes(index) === true)
       this.#view = table.view;

@@ -4,6 +4,7 @@
 // leaves the result, or changes, only through a write to the record. Both hold for as long as the definition is unchanged,
 // because writers stop keeping an index that is dropped. So there is a condition on the range, on each record, and on the definition.
 import { compareBytes } from '@distrokv/base';
+import type { mvccpb } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { type Range, isWithin, mapKeyOf, narrow, successor } from '../key-range.ts';
 import { type Condition, nothingNewer, unchanged } from '../spaces/commit.ts';
@@ -25,6 +26,8 @@ export interface IndexQuery extends Call {
 export interface IndexSnapshot<V, K> {
   readonly items: [K, V][];
   readonly revision: number;
+  /** The stored records that it has found. */
+  readonly pairs: readonly mvccpb.KeyValue[];
   /** The conditions on single keys. */
   readonly keysRead: readonly Condition[];
   readonly rangeRead: Condition;
@@ -46,7 +49,7 @@ export async function readSnapshot<V, K>(
 ): Promise<IndexSnapshot<V, K>> {
   const reader = new RecordReader(table, index, { at, signal });
   const replaced = new Set(buffered.map(({ key }) => mapKeyOf(table.idOf(key))));
-  const stored: Row<V>[] = [];
+  const stored: (Row<V> & { readonly record: mvccpb.KeyValue })[] = [];
   let revision = 0;
   for await (const chunk of scanRange(table.session, range, { reverse, at, signal }, chunkSizes(limit))) {
     ({ revision } = chunk);
@@ -72,6 +75,7 @@ export async function readSnapshot<V, K>(
   return {
     items: rows.map(({ record, value }) => [table.decodeKey(record), value]),
     revision,
+    pairs: stored.map(({ record }) => record),
     keysRead: [reader.condition, ...recordsRead],
     rangeRead: nothingNewer(seen ?? range, revision),
   };

@@ -9,6 +9,7 @@ import type { Session } from '../session.ts';
 import type { Entry } from '../space.ts';
 import { type Namespace, checkRevision } from './namespace.ts';
 
+type Found = (mvccpb.KeyValue | undefined)[];
 type ReadOptions = { readonly at?: number | undefined } & Call;
 
 const READ_OPTIONS: OptionNames<ReadOptions> = { at: true, signal: true };
@@ -48,8 +49,24 @@ export async function getMany<V, K>(ns: Namespace<V, K>, keys: Iterable<K>, opti
   const peeked = mayPeek ? peekAll(ns, wanted, options) : undefined;
   if (peeked !== undefined) return peeked;
   const fullKeys = wanted.map((key) => ns.encodeKey(key));
-  const pairs = await readKeys(ns.session, fullKeys, at === undefined ? 0 : checkRevision(at), options);
+  const pairs = await (at === undefined
+    ? readUnexpired(ns.session, fullKeys, options)
+    : readKeys(ns.session, fullKeys, checkRevision(at), options));
   return pairs.map((pair) => pair && ns.decodeValue(pair));
+}
+
+/** Only the first request waits for the deletion of its overdue keys, so the others can return some (overdue-reads.ts). */
+async function readUnexpired(session: Session, keys: readonly Uint8Array[], call: Call): Promise<Found> {
+  const { pairs, firstKeys } = await readChunks(session, keys, 0, call);
+  const expiring = pairs.slice(firstKeys).filter((pair): pair is mvccpb.KeyValue => pair?.lease === KEY_EXPIRY_LEASE);
+  return expiring.length > 0 && (await findDeleted(session, expiring, call)) !== undefined ? readKeys(session, keys, 0, call) : pairs;
+}
+
+/** Returns the key of a pair that has been deleted since it was read. When it resolves, none of the keys is overdue. */
+export async function findDeleted(session: Session, pairs: readonly mvccpb.KeyValue[], call: Call): Promise<Uint8Array | undefined> {
+  const keys = pairs.map(({ key }) => key);
+  const { pairs: latest } = await readChunks(session, keys, 'latest-keys', call);
+  return pairs.find(({ createRevision }, i) => latest[i]?.createRevision !== createRevision)?.key;
 }
 
 /** Returns undefined unless every key can be read from memory. The lookups are synchronous, and so they see one revision. */
@@ -65,17 +82,23 @@ function peekAll<V, K>(ns: Namespace<V, K>, keys: readonly K[], { signal }: Call
 }
 
 /** Reads any number of keys at one revision, where 0 means the current one. */
-export async function readKeys(
+export async function readKeys(session: Session, keys: readonly Uint8Array[], at: number, call: Call): Promise<Found> {
+  return (await readChunks(session, keys, at, call)).pairs;
+}
+
+/** With `latest-keys`, each request reads the present, and no values. `firstKeys` is the number of keys in the first request. */
+async function readChunks(
   session: Session,
   keys: readonly Uint8Array[],
-  at: number,
+  at: number | 'latest-keys',
   call: Call,
-): Promise<(mvccpb.KeyValue | undefined)[]> {
+): Promise<{ readonly pairs: Found; readonly firstKeys: number }> {
   session.throwIfStopped(call.signal);
-  const pairs: (mvccpb.KeyValue | undefined)[] = [];
-  let revision = at;
+  const pairs: Found = [];
+  const keysOnly = at === 'latest-keys';
+  let [revision, firstKeys] = [keysOnly ? 0 : at, 0];
   for (let chunkKeys = MAX_TXN_OPS; pairs.length < keys.length;) {
-    const requests = keys.slice(pairs.length, pairs.length + chunkKeys).map((key) => pb.RangeRequest.create({ key, revision }));
+    const requests = keys.slice(pairs.length, pairs.length + chunkKeys).map((key) => pb.RangeRequest.create({ key, revision, keysOnly }));
     const success = requests.map((value) => ({ request: { case: 'requestRange' as const, value } }));
     try {
       const { header, responses } = await session.read(call, (signal) => session.client.txn({ success }, { ...signal, isReadOnly: true }));
@@ -83,14 +106,15 @@ export async function readKeys(
         const response = responses[i]?.response;
         pairs.push(response?.case === 'responseRange' ? response.value.kvs[0] : undefined);
       }
-      if (revision === 0) revision = header?.revision ?? 0;
+      firstKeys ||= pairs.length;
+      if (revision === 0 && !keysOnly) revision = header?.revision ?? 0;
     } catch (error) {
       // The server may have a lower limit, or the values may be large.
       if (!(error instanceof KvError && error.code === 'too-large' && requests.length > 1)) throw at === 0 ? orRolledBack(error) : error;
       chunkKeys = Math.ceil(requests.length / 2);
     }
   }
-  return pairs;
+  return { pairs, firstKeys };
 }
 
 export type Stored = Pick<mvccpb.KeyValue, 'key' | 'value' | 'modRevision' | 'lease'>;
