@@ -249,6 +249,31 @@ test('a handle without the option neither runs nor replaces a job with steps, an
   assert.deepEqual([effects, await count('q/')], [['first', 'second', 'end'], 0]);
 });
 
+for (const order of ['start send', 'send start'])
+  for (const end of ['runs', 'is cancelled by a library without steps'])
+    test(`a worker without the option holds a group until its job with steps ${end}: ${order}`, async (t) => {
+      const fixture = await setUpQueue(t);
+      const { connect, queue, effects, advance, until, count } = fixture;
+      const plain = connect().queue('q', text);
+      const actions: Record<string, () => unknown> = {
+        start: () => plain.work((value) => void effects.push(value)),
+        send: async () => {
+          await queue.send('first', { id: 'job', group: 'g' });
+          await plain.send('second', { group: 'g' });
+          await plain.send('unrelated', { group: 'h' });
+        },
+      };
+      for (const name of order.split(' ')) {
+        await actions[name]?.();
+        await advance(5000);
+      }
+      assert.deepEqual(effects.splice(0), ['unrelated']);
+      if (end === 'runs') queue.work((value) => void effects.push(value));
+      else await cancelUnaware(fixture, 'job');
+      await until(async () => (await count('q/')) === 0);
+      assert.deepEqual(effects, end === 'runs' ? ['first', 'second'] : ['second']);
+    });
+
 test('a cancelled run cannot store a step for the job that takes its ID', async (t) => {
   const { kv, queue, effects, untilState, until, count } = await setUpQueue(t);
   const stalled = Promise.withResolvers<void>();
