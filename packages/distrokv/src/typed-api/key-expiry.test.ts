@@ -338,7 +338,7 @@ slowTest('a call that reads at the revision of its first request sees no overdue
     await world.until(people.migrate());
     const lasting = Array.from({ length: 200 }, (_, i) => `lasting/${i}`);
     const afterAnotherRead = <T>(read: (tx: Transaction<string, string>) => Promise<T>): Promise<T> =>
-      kv.transaction(async (tx) => (await tx.get('other'), read(tx)));
+      kv.transaction((tx) => tx.get('other').then(() => read(tx)));
     /** Each resolves to how many of the expired keys it has seen. */
     const calls: Readonly<Record<string, () => Promise<number>>> = {
       getMany: async () => (await kv.getMany([...lasting, 'tokens/1'])).filter((value) => value !== undefined).length,
