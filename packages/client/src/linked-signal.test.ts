@@ -25,6 +25,14 @@ test('a long-lived source keeps no listeners of disposed links', () => {
   assert.equal(getEventListeners(signal, 'abort').length, 0);
 });
 
+test('a long-lived source keeps no listener of an aborted link that is never disposed of', () => {
+  const [{ signal }, other] = [new AbortController(), new AbortController()];
+  const links = [new LinkedSignal(signal, other.signal), new LinkedSignal(signal), new LinkedSignal(AbortSignal.abort(), signal)];
+  other.abort();
+  links[1]?.abort();
+  assert.equal(getEventListeners(signal, 'abort').length, 0);
+});
+
 test('many links to one source share one listener, and all that are not disposed of are aborted', () => {
   const source = new AbortController();
   const links = Array.from({ length: 5 }, () => new LinkedSignal(source.signal));

@@ -8,10 +8,7 @@ export class LinkedSignal implements Disposable {
   readonly signal: AbortSignal;
   readonly #sources: AbortSignal[] = [];
   readonly #controller = new AbortController();
-  readonly #onAbort = (): void => {
-    const source = this.#sources.find(({ aborted }) => aborted);
-    this.#controller.abort(source?.reason);
-  };
+  readonly #onAbort = (): void => this.abort(this.#sources.find(({ aborted }) => aborted)?.reason);
 
   constructor(...sources: readonly (AbortSignal | undefined)[]) {
     this.signal = this.#controller.signal;
@@ -20,6 +17,7 @@ export class LinkedSignal implements Disposable {
 
   /** Adds a source. Do not call it after disposing of the link. */
   add(source: AbortSignal): void {
+    if (this.signal.aborted) return;
     this.#sources.push(source);
     subscribe(source, this.#onAbort);
     if (source.aborted) this.#onAbort();
@@ -27,6 +25,8 @@ export class LinkedSignal implements Disposable {
 
   /** Aborts the signal, and leaves its sources alone. */
   abort(reason?: unknown): void {
+    // An aborted link needs its sources no more, and a generator that was abandoned at a `yield` never disposes of its own.
+    this[Symbol.dispose]();
     this.#controller.abort(reason);
   }
 

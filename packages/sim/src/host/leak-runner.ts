@@ -30,7 +30,13 @@ export interface LeakReport {
 const MAX_BATCH_CALLS = 50;
 /** A sample has one subject in this many, and those that have shown a leak. */
 const SAMPLE_STEP = 16;
-const REGRESSIONS = ['kv.lock with a new name', 'kv.watch never read', 'kv.observe abandoned', 'client.watch abandoned'];
+const REGRESSIONS = [
+  'kv.lock with a new name',
+  'kv.watch never read',
+  'kv.observe abandoned',
+  'client.watch abandoned',
+  'live.changes abandoned',
+];
 
 export async function runLeakSweep({ seed, members, repetitions, only, isSample }: LeakRun): Promise<LeakReport> {
   await preloadServer();
