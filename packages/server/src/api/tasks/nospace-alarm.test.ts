@@ -169,6 +169,23 @@ test('a manually raised alarm stays active, even across a restart', async () => 
   assert.deepEqual(alarmsAt(restarted), []);
 });
 
+test('a manual alarm that was disarmed just before a restart does not make the next alarm manual', async () => {
+  const { replicas, members } = await cluster(1, 5);
+  const { context, alarm } = members.get(1) as ServedMember;
+  const change = (action: pb.AlarmAction) => () =>
+    context.replica.propose({ kind: 'alarm', request: { action, memberID: 1n, alarm: pb.AlarmType.NOSPACE } });
+  await replicas.time.advance(10_000);
+  assert.equal(await outcome(replicas, change(pb.AlarmAction.ACTIVATE)), 'done');
+  await replicas.time.advance(2000);
+  alarm.stop();
+  assert.equal(await outcome(replicas, change(pb.AlarmAction.DEACTIVATE)), 'done');
+  const restarted = serve(replicas, 1);
+  await replicas.time.advance(2000);
+  restarted.alarm.raise();
+  await replicas.time.advance(5000);
+  assert.deepEqual(alarmsAt(restarted), []);
+});
+
 test('an alarm that was proposed before a restart and committed after it is disarmed automatically', async () => {
   const { replicas, members, leader } = await cluster(3, 6);
   const id = replicas.ids.find((each) => each !== leader) as number;

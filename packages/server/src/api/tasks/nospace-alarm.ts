@@ -72,6 +72,8 @@ export class NospaceAlarm {
       () => false,
     );
     if (this.#isStopped) return;
+    // The member may have stopped before it noticed that an operator had disarmed the manual alarm.
+    if (isCurrent && !this.#isActive) this.#setManual(false);
     this.#catchUpTimer = env.timers.after(isCurrent ? LATE_COMMIT_MS : PERIOD_MS, () => {
       if (!isCurrent) return void this.#catchUp();
       this.#check(); // An alarm that appeared in the meantime was proposed before the restart.
@@ -133,7 +135,10 @@ export class NospaceAlarm {
           {},
         );
     }
-    const isManual = isActive && (this.#isManual || (this.#hasCaughtUp && !this.#hasRequestedRaise));
+    this.#setManual(isActive && (this.#isManual || (this.#hasCaughtUp && !this.#hasRequestedRaise)));
+  }
+
+  #setManual(isManual: boolean): void {
     if (isManual === this.#isManual) return;
     this.#isManual = isManual;
     this.#persistManualFlag(isManual).catch((error: unknown) =>
