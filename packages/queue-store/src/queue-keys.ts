@@ -147,7 +147,7 @@ export class QueueKeys {
   }
 
   get groupLanes(): string[] {
-    return this.hasSteps ? [GROUP_LANE, STEP_GROUP_LANE] : [GROUP_LANE];
+    return [GROUP_LANE, STEP_GROUP_LANE];
   }
 
   get deadFolders(): DeadFolder[] {

@@ -268,11 +268,28 @@ for (const order of ['start send', 'send start'])
         await advance(5000);
       }
       assert.deepEqual(effects.splice(0), ['unrelated']);
+      assert.equal((await plain.counts({ group: 'g' })).waiting, 2);
       if (end === 'runs') queue.work((value) => void effects.push(value));
       else await cancelUnaware(fixture, 'job');
       await until(async () => (await count('q/')) === 0);
       assert.deepEqual(effects, end === 'runs' ? ['first', 'second'] : ['second']);
     });
+
+test('an interrupted move of a large job into the lane of steps does not hold its group for a worker without the option', async (t) => {
+  const { connect, admin, effects, advance, until } = await setUpQueue(t);
+  const plain = connect().queue('q', text);
+  await plain.pause();
+  for (const id of ['large', 'next']) await plain.send(id, { id, group: 'g' });
+  plain.work((value) => void effects.push(value));
+  await advance(1000);
+  await admin.put('q/busy/large', '');
+  await admin.put(`q/todo/kg/${'1'.padStart(15, '0')}/first/g/large/0123456789abcdef`, 'large');
+  await advance(1000);
+  await admin.delete('q/busy/large');
+  await plain.resume();
+  await until(() => effects.length === 2);
+  assert.deepEqual(effects, ['large', 'next']);
+});
 
 test('a cancelled run cannot store a step for the job that takes its ID', async (t) => {
   const { kv, queue, effects, untilState, until, count } = await setUpQueue(t);
