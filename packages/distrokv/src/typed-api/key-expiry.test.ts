@@ -343,6 +343,8 @@ slowTest('a call that reads at the revision of its first request sees no overdue
     const calls: Readonly<Record<string, () => Promise<number>>> = {
       getMany: async () => (await kv.getMany([...lasting, 'tokens/1'])).filter((value) => value !== undefined).length,
       'tx.get': () => afterAnotherRead(async (tx) => Number((await tx.get('tokens/1')) !== undefined)),
+      'tx.get, and then a throw': () =>
+        afterAnotherRead(async (tx) => ((await tx.get('tokens/1')) === undefined ? 0 : assert.fail())).catch(() => 1),
       'tx.list': () => afterAnotherRead(async (tx) => (await tx.list({ prefix: 'tokens/', limit: 1 })).length),
       'tx.by': () => afterAnotherRead(async (tx) => (await tx.in(people).by.name.list()).length),
     };
@@ -370,12 +372,13 @@ test('a transaction that only reads is repeated at most once, however long it ta
     const report = kv.transaction(async (tx) => {
       attempts++;
       await tx.get('other');
-      const found = await tx.list({ prefix: 'sessions/' });
+      const found = await tx.list({ prefix: 'sessions/', limit: 5 });
+      await tx.list({ gte: `sessions/${attempts}` });
       await world.time.timers.sleep(12_500);
       return found.length;
     });
     await world.time.advance(30_000);
-    assert.deepEqual([await world.until(report), attempts], [48, 2]);
+    assert.deepEqual([await world.until(report), attempts], [5, 2]);
   });
 });
 

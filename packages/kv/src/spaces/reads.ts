@@ -59,14 +59,14 @@ export async function getMany<V, K>(ns: Namespace<V, K>, keys: Iterable<K>, opti
 async function readUnexpired(session: Session, keys: readonly Uint8Array[], call: Call): Promise<Found> {
   const { pairs, firstKeys } = await readChunks(session, keys, 0, call);
   const expiring = pairs.slice(firstKeys).filter((pair): pair is mvccpb.KeyValue => pair?.lease === KEY_EXPIRY_LEASE);
-  return expiring.length > 0 && (await findDeleted(session, expiring, call)) !== undefined ? readKeys(session, keys, 0, call) : pairs;
+  return expiring.length > 0 && (await isAnyDeleted(session, expiring, call)) ? readKeys(session, keys, 0, call) : pairs;
 }
 
-/** Returns the key of a pair that has been deleted since it was read. When it resolves, none of the keys is overdue. */
-export async function findDeleted(session: Session, pairs: readonly mvccpb.KeyValue[], call: Call): Promise<Uint8Array | undefined> {
+/** Returns whether one of `pairs` has been deleted since it was read. When it resolves, none of the keys is overdue. */
+export async function isAnyDeleted(session: Session, pairs: readonly mvccpb.KeyValue[], call: Call): Promise<boolean> {
   const keys = pairs.map(({ key }) => key);
   const { pairs: latest } = await readChunks(session, keys, 'latest-keys', call);
-  return pairs.find(({ createRevision }, i) => latest[i]?.createRevision !== createRevision)?.key;
+  return pairs.some(({ createRevision }, i) => latest[i]?.createRevision !== createRevision);
 }
 
 /** Returns undefined unless every key can be read from memory. The lookups are synchronous, and so they see one revision. */
