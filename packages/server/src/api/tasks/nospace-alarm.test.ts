@@ -186,6 +186,29 @@ test('a manual alarm that was disarmed just before a restart does not make the n
   assert.deepEqual(alarmsAt(restarted), []);
 });
 
+test('a manual alarm survives the replay of an earlier disarming', async () => {
+  const { replicas, members } = await cluster(1, 5);
+  const { context, alarm } = members.get(1) as ServedMember;
+  const change = (action: pb.AlarmAction) => () =>
+    context.replica.propose({ kind: 'alarm', request: { action, memberID: 1n, alarm: pb.AlarmType.NOSPACE } });
+  await replicas.time.advance(10_000);
+  assert.equal(await outcome(replicas, change(pb.AlarmAction.ACTIVATE)), 'done');
+  await replicas.time.advance(2000);
+  alarm.stop();
+  // A starting member applies these commands before it passes its first read barrier.
+  const replayed = Promise.withResolvers<void>();
+  const linearize = context.replica.linearize.bind(context.replica);
+  context.replica.linearize = () => replayed.promise.then(() => linearize());
+  const restarted = serve(replicas, 1);
+  for (const action of [pb.AlarmAction.DEACTIVATE, pb.AlarmAction.ACTIVATE]) {
+    assert.equal(await outcome(replicas, change(action)), 'done');
+    await replicas.time.advance(1000);
+  }
+  replayed.resolve();
+  await replicas.time.advance(15_000);
+  assert.deepEqual(alarmsAt(restarted), [1n]);
+});
+
 test('an alarm that was proposed before a restart and committed after it is disarmed automatically', async () => {
   const { replicas, members, leader } = await cluster(3, 6);
   const id = replicas.ids.find((each) => each !== leader) as number;

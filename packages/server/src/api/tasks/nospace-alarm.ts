@@ -39,6 +39,8 @@ export class NospaceAlarm {
   #isOverridden = false;
   /** Until this is true, an alarm may have been proposed before the restart, so it does not count as manual. */
   #hasCaughtUp = false;
+  /** While the log is applied again after a start, an old disarming says nothing about the present alarm. */
+  #isReplaying = true;
   #lastTransferMs = -Infinity;
   readonly #warnings = new Throttle(WARNING_INTERVAL_MS);
   #timer: Timer | undefined;
@@ -72,8 +74,12 @@ export class NospaceAlarm {
       () => false,
     );
     if (this.#isStopped) return;
-    // The member may have stopped before it noticed that an operator had disarmed the manual alarm.
-    if (isCurrent && !this.#isActive) this.#setManual(false);
+    if (isCurrent) {
+      this.#noticeChange();
+      this.#isReplaying = false;
+      // The member may have stopped before it noticed that an operator had disarmed the manual alarm.
+      if (!this.#isActive) this.#setManual(false);
+    }
     this.#catchUpTimer = env.timers.after(isCurrent ? LATE_COMMIT_MS : PERIOD_MS, () => {
       if (!isCurrent) return void this.#catchUp();
       this.#check(); // An alarm that appeared in the meantime was proposed before the restart.
@@ -135,7 +141,7 @@ export class NospaceAlarm {
           {},
         );
     }
-    this.#setManual(isActive && (this.#isManual || (this.#hasCaughtUp && !this.#hasRequestedRaise)));
+    if (!this.#isReplaying) this.#setManual(isActive && (this.#isManual || (this.#hasCaughtUp && !this.#hasRequestedRaise)));
   }
 
   #setManual(isManual: boolean): void {
