@@ -336,6 +336,7 @@ slowTest('a call that reads at the revision of its first request sees no overdue
   await world.run(async (kv) => {
     const people = indexed(kv.space('people/', text), { version: 1, indexes: { name: { key: (name) => name } } });
     await world.until(people.migrate());
+    const unreadable = kv.space('tokens/', { encode: text.encode, decode: (): string => assert.fail() });
     const lasting = Array.from({ length: 200 }, (_, i) => `lasting/${i}`);
     const afterAnotherRead = <T>(read: (tx: Transaction<string, string>) => Promise<T>): Promise<T> =>
       kv.transaction((tx) => tx.get('other').then(() => read(tx)));
@@ -345,6 +346,8 @@ slowTest('a call that reads at the revision of its first request sees no overdue
       'tx.get': () => afterAnotherRead(async (tx) => Number((await tx.get('tokens/1')) !== undefined)),
       'tx.get, and then a throw': () =>
         afterAnotherRead(async (tx) => ((await tx.get('tokens/1')) === undefined ? 0 : assert.fail())).catch(() => 1),
+      'tx.get of a value that cannot be decoded': () =>
+        afterAnotherRead(async (tx) => Number((await tx.in(unreadable).get('1')) !== undefined)).catch(() => 1),
       'tx.list': () => afterAnotherRead(async (tx) => (await tx.list({ prefix: 'tokens/', limit: 1 })).length),
       'tx.by': () => afterAnotherRead(async (tx) => (await tx.in(people).by.name.list()).length),
     };
@@ -379,6 +382,24 @@ test('a transaction that only reads is repeated at most once, however long it ta
     });
     await world.time.advance(30_000);
     assert.deepEqual([await world.until(report), attempts], [5, 2]);
+  });
+});
+
+test('a transaction keeps the error of its function if it cannot check the keys that it has read', async () => {
+  const world = new World();
+  await world.run(async (kv) => {
+    await world.until(kv.set('hold', 'x', { ttl: '1h' }));
+    const stop = new AbortController();
+    const booking = kv.transaction(
+      async (tx) => {
+        await tx.get('seat');
+        await tx.list({ prefix: 'hold' });
+        stop.abort();
+        throw new RangeError('the seat is held');
+      },
+      { signal: stop.signal },
+    );
+    await assert.rejects(world.until(booking), RangeError);
   });
 });
 
