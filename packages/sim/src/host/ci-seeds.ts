@@ -76,7 +76,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   sweep: [13],
   honest: [26],
   tenants: [72],
-  order: [1, 4, 6],
+  order: [1, 4, 56],
   // Each of these reaches a past bug.
   thresholds: [1, 3, 17],
   'wide-area': [76],

@@ -581,7 +581,7 @@ export const mutations: readonly Mutation[] = [
     find: 'this.#options.isSoleMember()',
     replace: 'true',
     scenario: 'order',
-    ciSeed: 6,
+    ciSeed: 56,
   },
   // --- Bugs that appear only beyond a size or a time (scenarios/thresholds.ts) ---
   {
