@@ -72,6 +72,11 @@ export class ApiHistory {
     return entry;
   }
 
+  /** Records an attempt of `entry`'s call that may take effect, whatever becomes of the next attempt. */
+  addUnknownAttempt({ call, startMs, startOrder }: ApiHistoryEntry, why: string, nowMs: number): void {
+    this.calls.push({ call, startMs, startOrder, endMs: nowMs, endOrder: this.#history.next(), outcome: { kind: 'unknown', why } });
+  }
+
   end(entry: ApiHistoryEntry, outcome: CallOutcome, nowMs: number): void {
     entry.outcome = outcome;
     entry.endMs = nowMs;

@@ -28,6 +28,11 @@ export function enqueueCall(name: string, lease: bigint, value: Uint8Array): Cal
   return { kind: 'txn', request: { compare: [ifCreatedAt(key, 0)], success: [{ request: put }], failure: [{ request: get }] } };
 }
 
+/** Of the calls in this file, only that of `enqueueCall` has a failure branch. */
+export function isEnqueueCall(call: Call): boolean {
+  return call.kind === 'txn' && call.request.failure.length > 0;
+}
+
 export function proclaimCall(
   { key, rev, lease }: Pick<pb.PutRequest, 'key' | 'lease'> & { readonly rev: number },
   value: Uint8Array,

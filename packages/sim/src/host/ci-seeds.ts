@@ -33,9 +33,9 @@ export const CI_PLANS: readonly CiPlan[] = [
   // Each of these has found a bug. In the first, a member is removed during the liveness phase.
   plan(346, []),
   plan(268_538_270, []),
-  ...[7, 12, 90, 109, 160, 168, 225, 341_984_113, 612_345_050, 612_346_013, 612_346_063, 612_346_096, 770_979_695, 770_979_745].map(
-    (seed) => plan(seed),
-  ),
+  ...[
+    7, 12, 90, 109, 160, 168, 225, 341_984_113, 612_345_050, 612_346_013, 612_346_063, 612_346_096, 612_347_275, 770_979_695, 770_979_745,
+  ].map((seed) => plan(seed)),
   // This one has nearly all features at once.
   plan(1, COMPATIBLE_FEATURES),
 ];

@@ -6,12 +6,21 @@ import type { CallOptions, Channel } from '@distrokv/grpc';
 import { v3electionpb, v3lockpb } from '@distrokv/proto';
 import type { ApiHistory } from '../api/api-history.ts';
 import { type Call, type Reply, canonicalJson, formatMessage, textOf } from '../api/calls.ts';
-import { FIRST_LOCK_LEASE, enqueueCall, firstWaiterCall, waiterKey, proclaimCall, resignCall } from '../api/lock-election-calls.ts';
+import {
+  FIRST_LOCK_LEASE,
+  enqueueCall,
+  isEnqueueCall,
+  firstWaiterCall,
+  waiterKey,
+  proclaimCall,
+  resignCall,
+} from '../api/lock-election-calls.ts';
 import { Violation } from '../violation.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { ApiClient } from './api-client.ts';
 import { callMember } from './call-member.ts';
+import { isInvalidToken } from '../world/session.ts';
 import type { LockElectionAction, LockElectionScript } from './lock-election-scripts.ts';
 
 const LOCK = v3lockpb.Lock.methods;
@@ -200,7 +209,13 @@ export class LockElectionClient {
     const entry = this.#history.begin(call, time.monotonicMs());
     trace.note(this.#api.name, `${description} at ${this.#machine.name}`);
     const machine = this.#machine;
-    const outcome = await callMember(this.#world.user, machine, timeoutMs, (options) => work(machine.channel, options));
+    const attempt = (options: CallOptions): Promise<T> =>
+      work(machine.channel, options).catch((error: unknown) => {
+        // A member can end a wait for its token after it has proposed the waiter's key. The session then repeats the call.
+        if (isEnqueueCall(call) && isInvalidToken(error)) this.#history.addUnknownAttempt(entry, 'invalid auth token', time.monotonicMs());
+        throw error;
+      });
+    const outcome = await callMember(this.#world.user, machine, timeoutMs, attempt);
     if (outcome.kind !== 'answered') {
       this.#history.end(entry, { kind: outcome.error.neverSent ? 'refused' : 'unknown', why: outcome.why }, time.monotonicMs());
       this.#machineIndex = (this.#machineIndex + 1) % this.#world.machines.length;

@@ -67,4 +67,4 @@ export function ignoreStatus(error: unknown): undefined {
   return undefined;
 }
 
-const isInvalidToken = (error: unknown): boolean => error instanceof GrpcError && error.code === 'unauthenticated';
+export const isInvalidToken = (error: unknown): boolean => error instanceof GrpcError && error.code === 'unauthenticated';
