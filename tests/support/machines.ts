@@ -1,7 +1,8 @@
 // Stand-ins for freshly installed Linux machines, on which a test can create users and write to /etc as root.
 //
-// Each machine is a private overlay of this host's root file system. They share a network that has only their own
-// addresses, and the directory /backups. Their files are in memory, and vanish with their namespaces.
+// Each machine is a private overlay of this host's root file system. They share the directory /backups, and a network that
+// has only their addresses. Each has its own interface, because a member checks a peer's certificate against the address from
+// which that peer connects. Their files are in memory, and vanish with their namespaces.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -17,10 +18,13 @@ set -e
 mount -t tmpfs machines "$0"
 cd "$0"
 mkdir -m 755 backups
-ip link set lo up
+ip link add switch up type bridge
 for i in $2; do
-  ip address add 10.0.0.$i/32 dev lo
   mkdir -m 755 $i $i/upper $i/work $i/root
+  touch $i/net
+  unshare --net sh -ec "mount --bind /proc/self/ns/net $i/net; ip link set lo up"
+  ip link add port$i up master switch type veth peer name eth0 netns ./$i/net
+  nsenter --net=$i/net sh -ec "ip address add 10.0.0.$i/24 dev eth0; ip link set eth0 up"
   mount -t overlay machine -o lowerdir=/,upperdir=$i/upper,workdir=$i/work $i/root
   mkdir -p $i/root/backups $i/root/mnt/shared
   mount --bind backups $i/root/backups
@@ -84,7 +88,8 @@ export class Machines implements AsyncDisposable {
 
   /** Returns why this host cannot run machines, or false if it can. */
   static unless(): string | false {
-    const probe = `command -v nsenter npm useradd openssl chroot && ip link set lo up && mount -t tmpfs probe /mnt && cd /mnt &&
+    const probe = `command -v nsenter npm useradd openssl chroot && ip link add switch type bridge &&
+      ip link add port type veth && mount -t tmpfs probe /mnt && cd /mnt &&
       mkdir -m 755 u w r && mount -t overlay probe -o lowerdir=/,upperdir=u,workdir=w r && mount -t proc proc r/proc &&
       chroot r setpriv --reuid=daemon node --version`;
     const { status } = spawnSync('unshare', [...NAMESPACES, 'sh', '-c', probe], { env: { PATH } });
@@ -105,7 +110,8 @@ export class Machines implements AsyncDisposable {
   /** Starts `script` in /mnt/shared, with the environment of a fresh login. It ends at the first command that fails. */
   start(machine: number, user: string, script: string): Shell {
     const namespaces = `/proc/${this.#holder.pid}/ns`;
-    const enter = [`--mount=${namespaces}/mnt`, `--net=${namespaces}/net`, `--pid=${namespaces}/pid_for_children`];
+    const net = `/proc/${this.#holder.pid}/root${this.#roots}/${machine}/net`;
+    const enter = [`--mount=${namespaces}/mnt`, `--net=${net}`, `--pid=${namespaces}/pid_for_children`];
     const login = ['setpriv', `--reuid=${user}`, `--regid=${user}`, '--clear-groups'];
     const shell = ['sh', '-ec', `umask 022; cd /mnt/shared\n${script}`];
     const env = { PATH, npm_config_offline: 'true', npm_config_audit: 'false' };
