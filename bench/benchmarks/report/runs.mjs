@@ -55,7 +55,13 @@ export function describeMachines(runs) {
   const machines = distinct(
     runs.map(({ hardware: { system, cores, memoryGiB } }) => `${system} with ${cores} cores and ${memoryGiB} GiB of memory`),
   );
-  const programs = listOf(runs.flatMap(({ versions }) => Object.entries(versions).map((entry) => entry.join(' '))));
+  const used = Map.groupBy(
+    runs.flatMap(({ versions }) => Object.entries(versions)),
+    ([name]) => name.replace(/^previous /, ''),
+  );
+  const programs = listOf(
+    [...used].map(([name, entries]) => `${name} ${[...new Set(entries.map(([, version]) => version))].join(' or ')}`),
+  );
   const stolenShare = Math.max(...runs.map((run) => run.stolenShare ?? 0));
   return wrap(
     `The benchmarks ran on ${machines.join(', and on ')}. They used ${programs}.` +
