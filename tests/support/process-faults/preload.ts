@@ -56,7 +56,8 @@ function patchFiles(): void {
     if (typeof Reflect.get(fs, name) === 'function')
       patch(fs, name, (original) => (...args) => {
         const [file, callback] = [args[0], args.at(-1) as Callback];
-        const fault = fileFaultOf(name, file);
+        // Only the probe of the thread pool calls this form of `access`.
+        const fault = fileFaultOf(name === 'access' ? 'probe' : name, file);
         if (fault !== undefined) return inject(fault, callback);
         if (name === 'close') descriptors.delete(file);
         if (name !== 'open' || !String(file).startsWith(injection.directory)) return original(...args);

@@ -28,8 +28,8 @@ const NEXT_STEP =
   /try again|retry|check |run "?distrokv |run this command again|[Rr]estart it|read it back|start a server|increase --command-timeout/;
 const NAMES_HANG = /has not returned|has made no progress|is not ready after|timed out|no (response|connection) within|got no answer/;
 
-/** Nothing waits for the heartbeat of a lock, and the password thread opens no file. */
-const UNNAMED_HANGS = /^file utimes|^thread password-worker.js, never finishes/;
+/** Nothing waits for the heartbeat of a lock or the probe of the thread pool, and the password thread opens no file. */
+const UNNAMED_HANGS = /^file (utimes|probe)|^thread password-worker.js, never finishes/;
 
 interface Fault {
   readonly call: string;
