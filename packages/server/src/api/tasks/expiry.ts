@@ -284,9 +284,11 @@ export class ExpiryTask {
         const [instant, isLeader] = [this.#instant, isLeading(this.#context)];
         const { keys: due, isComplete } = isLeader ? await dueOnLeader() : { keys: [], isComplete: await this.#hasLeaderKeptUp() };
         const wanted = this.#takeWanted();
+        const requested = wanted.flatMap((one) => one.keys);
+        const earlier = isLeader ? due : await this.#dueNoLaterThan(requested);
         // An earlier batch may have deleted a wanted key, which must not enter the log again after a purge.
-        const awaited = wanted.flatMap((one) => one.keys).filter(({ key }) => store.expiries.get(key) !== undefined);
-        const keys = withoutRepeats(isLeader ? due : await this.#dueNoLaterThan(awaited), awaited);
+        const awaited = requested.filter(({ key }) => store.expiries.get(key) !== undefined);
+        const keys = withoutRepeats(earlier, awaited);
         if (keys.length > 0) await replica.propose({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys } });
         for (const one of wanted) one.isDeleted = true;
         if (isComplete) this.#swept = instant;
