@@ -169,7 +169,7 @@ test('a manually raised alarm stays active, even across a restart', async () => 
   assert.deepEqual(alarmsAt(restarted), []);
 });
 
-test('a manual alarm that was disarmed just before a restart does not make the next alarm manual', async () => {
+async function stoppedWithManualAlarm() {
   const { replicas, members } = await cluster(1, 5);
   const { context, alarm } = members.get(1) as ServedMember;
   const change = (action: pb.AlarmAction) => () =>
@@ -178,6 +178,11 @@ test('a manual alarm that was disarmed just before a restart does not make the n
   assert.equal(await outcome(replicas, change(pb.AlarmAction.ACTIVATE)), 'done');
   await replicas.time.advance(2000);
   alarm.stop();
+  return { replicas, context, change };
+}
+
+test('a manual alarm that was disarmed just before a restart does not make the next alarm manual', async () => {
+  const { replicas, change } = await stoppedWithManualAlarm();
   assert.equal(await outcome(replicas, change(pb.AlarmAction.DEACTIVATE)), 'done');
   const restarted = serve(replicas, 1);
   await replicas.time.advance(2000);
@@ -187,14 +192,7 @@ test('a manual alarm that was disarmed just before a restart does not make the n
 });
 
 test('a manual alarm survives the replay of an earlier disarming', async () => {
-  const { replicas, members } = await cluster(1, 5);
-  const { context, alarm } = members.get(1) as ServedMember;
-  const change = (action: pb.AlarmAction) => () =>
-    context.replica.propose({ kind: 'alarm', request: { action, memberID: 1n, alarm: pb.AlarmType.NOSPACE } });
-  await replicas.time.advance(10_000);
-  assert.equal(await outcome(replicas, change(pb.AlarmAction.ACTIVATE)), 'done');
-  await replicas.time.advance(2000);
-  alarm.stop();
+  const { replicas, context, change } = await stoppedWithManualAlarm();
   // A starting member applies these commands before it passes its first read barrier.
   const replayed = Promise.withResolvers<void>();
   const linearize = context.replica.linearize.bind(context.replica);
