@@ -336,7 +336,7 @@ slowTest('a call that reads at the revision of its first request sees no overdue
   await world.run(async (kv) => {
     const people = indexed(kv.space('people/', text), { version: 1, indexes: { name: { key: (name) => name } } });
     await world.until(people.migrate());
-    const unreadable = kv.space('tokens/', { encode: text.encode, decode: (): string => assert.fail() });
+    const unreadable = kv.space('tokens/', { ...text, decode: (): string => assert.fail() });
     const lasting = Array.from({ length: 200 }, (_, i) => `lasting/${i}`);
     const afterAnotherRead = <T>(read: (tx: Transaction<string, string>) => Promise<T>): Promise<T> =>
       kv.transaction((tx) => tx.get('other').then(() => read(tx)));
