@@ -40,8 +40,8 @@ test('the product is installed without the tools, which are added later without 
   assert.deepEqual(plansWith({}), clean);
   assert.deepEqual(plansWith(product), [undefined, 'install --no-save --include=dev']);
   assert.deepEqual(plansWith({ ...product, ...tools }), [undefined, undefined]);
-  assert.deepEqual(plansWith({ ...product, ...tools, 'node_modules/linter': { version: '0.9.0' } }), [undefined, clean[1]]);
-  assert.deepEqual(plansWith({ ...tools, 'node_modules/compiler': { version: '0.9.0' } }), clean);
+  assert.deepEqual(plansWith({ ...product, ...tools, 'node_modules/linter': { version: '0.0.1' } }), [undefined, clean[1]]);
+  assert.deepEqual(plansWith({ ...tools, 'node_modules/compiler': { version: '0.0.1' } }), clean);
 });
 
 test('the product includes the tools of its build, and none of the tests', () => {

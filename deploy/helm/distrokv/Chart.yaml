@@ -2,5 +2,5 @@ apiVersion: v2
 name: distrokv
 description: A distributed, strongly consistent key-value store that implements the etcd v3 API
 type: application
-version: 0.8.0
-appVersion: 0.8.0
+version: 0.9.0
+appVersion: 0.9.0

@@ -9,7 +9,7 @@ fullnameOverride: ''
 # reads 1.10 as 1.1.
 image:
   repository: distrokv
-  tag: 0.8.0
+  tag: 0.9.0
   pullPolicy: IfNotPresent
 
 # Secrets for a private registry, such as [{ name: registry-credentials }].

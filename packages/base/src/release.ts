@@ -1,7 +1,7 @@
 // The release of DistroKV that this code belongs to, which members report to each other.
 
 /** The release script sets it. */
-export const RELEASE = '0.8.0';
+export const RELEASE = '0.9.0';
 
 /**
  * Whether `release` precedes `other`. Both look like "1.2.3" or "1.2.3-rc.1". The empty string stands for the releases
