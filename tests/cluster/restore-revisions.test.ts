@@ -5,7 +5,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { type Client, createAuthClient, createClient } from '@distrokv/client';
 import { Distrokv, LONG_TIMEOUTS, READY, TestCluster, outputOf } from '../support/cluster.ts';
-import { previousRelease, releasedProgram } from '../support/released.ts';
+import { RELEASE_0_8, releasedProgram } from '../support/released.ts';
 
 const FLAGS = ['--bcrypt-cost=4'];
 const distrokv = (...args: string[]): Promise<string> => outputOf(new Distrokv(args, { env: LONG_TIMEOUTS }));
@@ -60,8 +60,8 @@ test('a command that looks into a restored directory leaves its history intact',
   assert.equal(await distrokv('get', 'k', '--rev=2', '--data-dir', directory), 'k\nfirst\n');
 });
 
-test('a cluster that is restored while it holds the feature level can go back to the previous release', async (t) => {
-  const previous = releasedProgram(previousRelease);
+test('a cluster that is restored while it holds the feature level can go back to 0.8.0', async (t) => {
+  const previous = releasedProgram(RELEASE_0_8);
   if ('missing' in previous) return t.skip(previous.missing);
   await using cluster = await TestCluster.start(3, [...FLAGS, '--hold-feature-level']);
   await loseWrites(cluster);
@@ -69,7 +69,7 @@ test('a cluster that is restored while it holds the feature level can go back to
   await using client = rootOf(cluster.endpoints);
   const next = (await client.put('k', 'next')).header?.revision ?? 0;
   assert.ok(next > 5);
-  // After a kill, the previous release has to apply the raise from the log.
+  // After a kill, 0.8.0 has to apply the raise from the log.
   for (const member of cluster.members) await cluster.kill(member);
   cluster.program = previous.program;
   await cluster.startAll();

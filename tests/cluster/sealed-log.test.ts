@@ -1,14 +1,14 @@
-// Tests that sealed log segments keep a rollback possible, and that the log of the previous release comes to be sealed.
+// Tests that sealed log segments keep a rollback possible, and that the log of 0.8.0 comes to be sealed.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { createClient } from '@distrokv/client';
 import { TestCluster, distrokv } from '../support/cluster.ts';
-import { previousRelease, releasedProgram } from '../support/released.ts';
+import { RELEASE_0_8, releasedProgram } from '../support/released.ts';
 
 test('two releases take turns on the log of a killed member, and the loss of its newest segment is then noticed', async (t) => {
-  const previous = releasedProgram(previousRelease);
+  const previous = releasedProgram(RELEASE_0_8);
   if ('missing' in previous) return t.skip(previous.missing);
   await using cluster = await TestCluster.start(1, ['--hold-feature-level']);
   await using client = createClient({ endpoints: cluster.endpoints, requestTimeoutMs: 60_000 });

@@ -13,7 +13,7 @@ import { READY, TestCluster, repository, temporaryDirectory } from '../support/c
 import { compilePages, readPages } from '../support/doc-examples.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { unless } from '../support/programs.ts';
-import { buildRelease, missingReason } from '../support/released.ts';
+import { RELEASE_0_8, buildRelease, missingReason } from '../support/released.ts';
 import { isSoak } from '../support/tier.ts';
 import { findLeader } from '../support/verify.ts';
 import { HANG_MS, waitUntil } from '../support/wait.ts';
@@ -21,7 +21,6 @@ import { HANG_MS, waitUntil } from '../support/wait.ts';
 const KILLS = isSoak ? 200 : 4;
 const JOBS_PER_KILL = 40;
 const OPTIONS = { connectTimeout: '60s', requestTimeout: '60s', onWarning: () => undefined } as const;
-const WITHOUT_STEPS = 'e3b2cc6e';
 
 /** Two processes that run a program, which can call `connectWorker`. */
 class Workers implements Disposable {
@@ -157,9 +156,9 @@ test("the guide's parent waits for 1,000 children through kills, although one of
 
 test(
   'a library without steps runs no job with steps, and leaves no trail to its successor',
-  { skip: missingReason(WITHOUT_STEPS) },
+  { skip: missingReason(RELEASE_0_8) },
   async () => {
-    const entry = pathToFileURL(join(buildRelease(WITHOUT_STEPS), 'packages/kv/dist/index.js'));
+    const entry = pathToFileURL(join(buildRelease(RELEASE_0_8), 'packages/kv/dist/index.js'));
     const released = (await import(entry.href)) as { connect: typeof connect; text: typeof text };
     await using cluster = await TestCluster.start(1);
     await using kv = await connect(cluster.endpoints, OPTIONS);

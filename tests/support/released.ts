@@ -17,10 +17,14 @@ export const releases = [
   '04bb424d',
   '6d7d4e75',
   'e3b2cc6e',
+  '413736d0',
 ] as const;
 export type Release = (typeof releases)[number];
 
 export const previousRelease: Release = releases.at(-1) ?? releases[0];
+
+/** The last release that lacks steps, purges and the feature levels above 7. */
+export const RELEASE_0_8: Release = 'e3b2cc6e';
 
 /** Returns the path of a release's `distrokv` script, or a skip reason if the commit is unavailable. */
 export function releasedProgram(commit: Release): { readonly program: string } | { readonly missing: string } {
