@@ -29,7 +29,7 @@ test('a new version replaces every mention of the current one', () => {
   // The tag of the image for kubeadm has 10 in front of the version. KWOK has versions of its own, which may equal ours.
   // The caption of a benchmark names the build that was measured, and stays as it is.
   const mention = new RegExp(
-    `(?<!KWOK |(?:builds?\\s+after|(?:with|from)\\s+version)\\s+(?:[\\d.,]+\\s+(?:and\\s+)?)*)\\b(10)?${version.replaceAll('.', '\\.')}\\b`,
+    `(?<!KWOK |(?:builds?\\s+after|(?:with|from)\\s+version)\\s+(?:[\\d.,]+\\s+(?:and\\s+)?(?:version\\s+)?)*)\\b(10)?${version.replaceAll('.', '\\.')}\\b`,
   );
   const remaining = output(repository, 'git', 'grep', '-lwF', '-e', version, '-e', `10${version}`)
     .trim()
