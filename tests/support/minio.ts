@@ -51,9 +51,11 @@ export interface Minio extends AsyncDisposable {
  */
 export async function startMinio(): Promise<Minio> {
   const directory = temporaryDirectory();
-  const [port] = await freePorts(1);
+  const [port, consolePort] = await freePorts(2);
   const endpoint = `http://127.0.0.1:${port}`;
-  const flags = ['--quiet', '--address', `127.0.0.1:${port}`, '--certs-dir', path.join(directory, 'certs')];
+  // Although the console is off, MinIO would choose a free port for it, and exit if that happened to be `port`.
+  const addresses = ['--address', `127.0.0.1:${port}`, '--console-address', `127.0.0.1:${consolePort}`];
+  const flags = ['--quiet', ...addresses, '--certs-dir', path.join(directory, 'certs')];
   const child = spawn('minio', ['server', ...flags, path.join(directory, 'data')], {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { PATH: process.env['PATH'], HOME: directory, ...MINIO_SETTINGS },
