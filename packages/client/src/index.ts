@@ -26,6 +26,7 @@ export {
   isTemporaryFailure,
   isThrottled,
 } from './retry-policy.ts';
+export { SeenHistory } from './seen-history.ts';
 export type { WatchOptions } from './watch.ts';
 export { type SnapshotOptions, snapshot } from './snapshot.ts';
 export { type BytesLike, type KeySelection, keyRange } from './key-range.ts';

@@ -4,9 +4,9 @@
 // recreates the watch from that revision on any member, so each event is delivered exactly once and in order.
 //
 // Resuming is impossible in two cases, and both are reported as `compacted`: the revision has been compacted, or the
-// store was replaced. DistroKV sends the ID of its store when it creates a watch. etcd has none, so there a replacement shows
-// only if the revision has gone back. The stream carries etcd's `hasleader` metadata, so a member without a leader fails the
-// watch instead of leaving it silent.
+// store was replaced. DistroKV sends the ID of its store when it creates a watch, and the epochs that tell it from an old copy
+// (seen-history.ts). etcd has neither, so there a replacement shows only if the revision has gone back. The stream carries
+// etcd's `hasleader` metadata, so a member without a leader fails the watch instead of leaving it silent.
 import { hex } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
@@ -16,6 +16,7 @@ import { withOwnBuffers } from './own-buffers.ts';
 import { summarizeRequest } from './request-summary.ts';
 import { Backoff } from './retry.ts';
 import { isTemporaryFailure } from './retry-policy.ts';
+import { SeenHistory } from './seen-history.ts';
 import { sleep } from './sleep.ts';
 import type { RoutedStream, Pool } from './pool.ts';
 import { type BytesLike, type KeySelection, keyRange } from './key-range.ts';
@@ -65,6 +66,12 @@ export interface WatchOptions extends KeySelection {
    * @internal
    */
   readonly onStore?: (id: string | undefined) => void;
+  /**
+   * What earlier watches have seen of the store. `afterRevision` must belong to that history.
+   *
+   * @internal
+   */
+  readonly history?: SeenHistory;
   /** Called when a connection or a connection attempt fails. No events arrive until the next `onCreated`. */
   readonly onLost?: () => void;
   /** Ends the watch. The loop exits without an error. */
@@ -83,10 +90,11 @@ export async function* watch(
   options: WatchOptions,
   ended?: AbortSignal,
 ): AsyncGenerator<pb.WatchResponse, void, undefined> {
-  const { afterRevision } = options;
+  const { afterRevision, history = new SeenHistory() } = options;
   let nextRevision = afterRevision === undefined ? (options.startRevision ?? 0) : afterRevision + 1;
   /** The highest revision that the store is known to have reached. */
   let highestRevision = afterRevision ?? 0;
+  history.revision = highestRevision;
   let firstStoreId: string | undefined;
   const backoff = new Backoff(pool.random);
   using cancel = new LinkedSignal(options.signal, ended);
@@ -96,10 +104,11 @@ export async function* watch(
     let routed: RoutedStream<pb.WatchRequest, pb.WatchResponse> | undefined;
     /** Set if the server rejected the token. The watch then retries at once with a new one. */
     let tokenExpired = false;
+    let epochs: readonly pb.Epoch[] = [];
     let sentMetadata: Readonly<Record<string, string>> | undefined;
     try {
       sentMetadata = await pool.tokenSource?.metadata();
-      const metadata = { hasleader: 'true', 'distrokv-store-id': 'true' };
+      const metadata = { hasleader: 'true', 'distrokv-store-id': 'true', 'distrokv-epochs': 'true' };
       routed = await pool.openStream(pb.Watch.methods.watch, { metadata, signal: cancel.signal });
       for await (const response of readResponses(pool, routed, createRequest(key, options, nextRevision))) {
         const revision = response.header?.revision ?? 0;
@@ -110,17 +119,23 @@ export async function* watch(
           if (tokenExpired) break;
           throw cancellationError(response, keyRange(key, options));
         }
+        epochs = response.epochs?.list ?? epochs;
+        const isSameHistory = history.continuesWith(epochs, revision);
         if (response.created) {
           const storeId = response.storeId.length > 0 ? hex(response.storeId) : undefined;
           options.onStore?.(storeId);
           if (isAborted()) return;
           if (storeId !== undefined && storeId !== (firstStoreId ??= storeId)) throw replacedError(revision);
+        }
+        if (!isSameHistory) throw replacedError(revision);
+        if (response.created) {
           if (revision < highestRevision) await checkNotRolledBack(pool, keyRange(key, options).key, highestRevision, stop.signal);
           if (nextRevision === 0) nextRevision = revision + 1;
           const { stream } = routed;
           options.onCreated?.(revision, () => stream.send({ requestUnion: { case: 'progressRequest', value: {} } }));
           continue;
         }
+        if (response.epochs !== undefined) continue;
         const last = response.events.at(-1)?.kv?.modRevision ?? revision;
         // Before 3.4.25 and 3.5.8, etcd can send a requested progress notification ahead of the events that it covers,
         // so the watch must not resume from it.
@@ -175,7 +190,7 @@ function cancellationError({ compactRevision, cancelReason }: pb.WatchResponse, 
 }
 
 function replacedError(revision: number): ClientError {
-  const message = 'the watched store was replaced, for example by a restore; read the keys again, and start a new watch';
+  const message = 'the watched store was replaced, for example by a restore or an old copy; read the keys again, and start a new watch';
   return new ClientError('compacted', message, { compactRevision: revision + 1 });
 }
 

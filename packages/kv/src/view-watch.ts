@@ -2,12 +2,12 @@
 //
 // A watch resumes from a revision, and a revision means nothing in another store. If a server restarts empty and passes the
 // view's revision before the client has reconnected, the watch would continue and leave the view wrong. DistroKV sends the ID
-// of its store with each watch, and the view is loaded again when that changes.
+// of its store and the epochs of its history with each watch, and the view is loaded again if they are not the ones it knows.
 //
 // No response of etcd identifies a store, because a cluster's ID derives from its configuration. There, the watch remembers a
 // few recent pairs as landmarks, and after each reconnect asks in one request whether the store had them at the view's revision.
 import { equalBytes } from '@distrokv/base';
-import { retry } from '@distrokv/client';
+import { SeenHistory, retry } from '@distrokv/client';
 import { mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import { CancelScope } from './cancel-scope.ts';
 import { isTransient } from './coordination/retry.ts';
@@ -43,6 +43,8 @@ export class ViewWatch {
   #revision = 0;
   /** The store of the last watch. It outlasts `reset`, so that equal IDs before and after a load show where that came from. */
   #storeId: string | undefined;
+  /** It outlasts `reset` too. If an epoch has begun between a watch and the next load, that costs one more load. */
+  readonly #history = new SeenHistory(() => (this.#isReplaced = true));
   /** Set from the loss of a connection until a check has passed. */
   #isInDoubt = false;
   /** Whether a watch or a check since the last `reset` has found another store. */
@@ -116,6 +118,7 @@ export class ViewWatch {
       for await (const response of client.watch(key, {
         rangeEnd,
         afterRevision: this.#revision,
+        history: this.#history,
         onStore,
         onCreated,
         onLost,

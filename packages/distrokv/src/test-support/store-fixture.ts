@@ -30,10 +30,12 @@ export interface Fixture {
   readonly setNospace: (isOn: boolean) => Promise<void>;
   readonly disconnect: () => void;
   readonly reconnect: () => void;
-  /** Keeps the member from sending the ID of its store with later watches, as etcd sends none. */
+  /** Keeps the member from sending the ID and the epochs of its store with later watches, as etcd sends none. */
   readonly hideStoreId: () => void;
-  /** Restarts the member, with its data or on an empty disk. */
-  readonly restart: (disk: 'kept' | 'empty') => Promise<void>;
+  /** Returns a snapshot of the running member's disk. */
+  readonly copyDisk: () => MemoryFileSystem;
+  /** Restarts the member with its data, on an empty disk, or on a copy. */
+  readonly restart: (disk: 'kept' | 'empty' | MemoryFileSystem) => Promise<void>;
 }
 
 /**
@@ -83,7 +85,12 @@ export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<
   const hiding = (channel: OwnChannel): OwnChannel => {
     const open = channel.stream.bind(channel);
     const stream = (...[method, options]: Parameters<typeof open>): unknown =>
-      open(method, hidesStoreId ? { ...options, metadata: { ...options?.metadata, 'distrokv-store-id': 'false' } } : options);
+      open(
+        method,
+        hidesStoreId
+          ? { ...options, metadata: { ...options?.metadata, 'distrokv-store-id': 'false', 'distrokv-epochs': 'false' } }
+          : options,
+      );
     return Object.assign(channel, { stream });
   };
   const connect = (isUp: () => boolean, intercept?: Interceptor): Client =>
@@ -128,9 +135,10 @@ export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<
     disconnect: () => void (isConnected = false),
     reconnect: () => void (isConnected = true),
     hideStoreId: () => void (hidesStoreId = true),
+    copyDisk: () => fs.copy(env.random),
     async restart(disk) {
       await testEnv.time.until(server.stop({ graceMs: 0 }));
-      if (disk === 'empty') fs = new MemoryFileSystem();
+      if (disk !== 'kept') fs = disk === 'empty' ? new MemoryFileSystem() : disk;
       server = await startMember(testEnv, { fs });
       await testEnv.time.until(server.ready);
     },

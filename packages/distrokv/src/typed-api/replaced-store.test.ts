@@ -1,7 +1,7 @@
-// Tests watches, live maps and workers whose server restarts empty, and reaches their revision before they have reconnected.
+// Tests watches, live maps and workers whose server restarts empty or on an old copy, and reaches their revision before they have reconnected.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { type KvError, type Store, text } from '@distrokv/kv';
+import { type Store, text } from '@distrokv/kv';
 import { type Fixture, type Interceptor, setUp, track } from '../test-support/store-fixture.ts';
 
 /** Each write is `key=value`, or `-key` for a delete. */
@@ -10,7 +10,11 @@ async function write(kv: Store, writes: string): Promise<void> {
     await (value === undefined ? kv.delete(key.slice(1)) : kv.set(key, value));
 }
 
-async function restart(fixture: Fixture, disk: 'kept' | 'empty', meanwhile: (kv: Store) => Promise<unknown>): Promise<void> {
+async function restart(
+  fixture: Fixture,
+  disk: Parameters<Fixture['restart']>[0],
+  meanwhile: (kv: Store) => Promise<unknown>,
+): Promise<void> {
   fixture.disconnect();
   await fixture.restart(disk);
   await meanwhile(fixture.connect());
@@ -34,23 +38,112 @@ const HISTORIES = {
   'no key': ['s/a=1', 'other=1 other=2'],
 } as const;
 
+/** Starts a watch. Its function waits for `count` outcomes in all, each of which is a changed key or the code of the error. */
+async function watchKeys(fixture: Fixture): Promise<(count: number) => Promise<string>> {
+  const watch = fixture.kv.watch();
+  await watch.ready;
+  const keys: string[] = [];
+  const loop = track(Array.fromAsync(watch, ({ key }) => keys.push(String(key))));
+  return async (count) => {
+    await fixture.until(() => keys.length >= count || loop.state !== 'pending');
+    return [...keys, ...(loop.state === 'pending' ? [] : [loop.state])].join(' ');
+  };
+}
+
 test('a watch fails with compacted on a new store, and continues after an ordinary restart', async (t) => {
   for (const disk of ['kept', 'empty'] as const) {
     const fixture = await setUp(t);
-    const watch = fixture.kv.watch();
-    await watch.ready;
+    const outcomes = await watchKeys(fixture);
     await write(fixture.kv, 'old=1');
-    const changes = watch[Symbol.asyncIterator]();
-    await changes.next();
+    await outcomes(1);
     await restart(fixture, disk, (kv) => write(kv, 'first=1 second=1'));
-    let outcome: unknown;
-    changes.next().then(
-      ({ value }) => (outcome = value?.key),
-      (error: KvError) => (outcome = error.code),
-    );
-    await fixture.until(() => outcome !== undefined);
-    assert.equal(outcome, disk === 'kept' ? 'first' : 'compacted');
+    assert.equal(await outcomes(3), disk === 'kept' ? 'old first second' : 'old compacted');
   }
+});
+
+// With a restart before the lost write, the store and its copy both go on in the same Raft term.
+for (const restarts of ['never', 'before the lost write', 'after the new writes']) {
+  const putBackCopy = async (fixture: Fixture, loseWrite: () => Promise<unknown>, meanwhile: (kv: Store) => Promise<unknown>) => {
+    const copy = fixture.copyDisk();
+    if (restarts === 'before the lost write') await fixture.restart('kept');
+    await loseWrite();
+    await restart(fixture, copy, async (kv) => {
+      await meanwhile(kv);
+      if (restarts === 'after the new writes') await fixture.restart('kept');
+    });
+  };
+
+  test(`a watch fails with compacted on an old copy that has passed its revision (restart: ${restarts})`, async (t) => {
+    const fixture = await setUp(t);
+    const outcomes = await watchKeys(fixture);
+    await write(fixture.kv, 'kept=1');
+    const loseWrite = () => write(fixture.connect(), 'lost=1').then(() => outcomes(2));
+    await putBackCopy(fixture, loseWrite, (kv) => write(kv, 'first=1 second=1'));
+    assert.equal(await outcomes(3), 'kept lost compacted');
+  });
+
+  test(`a live map notices another value at the same revision in an old copy (restart: ${restarts})`, async (t) => {
+    const fixture = await setUp(t);
+    await write(fixture.kv, 'a=kept');
+    await using live = await fixture.kv.live();
+    const loseWrite = () => write(fixture.connect(), 'a=lost').then(() => synced(fixture, live));
+    await putBackCopy(fixture, loseWrite, (kv) => write(kv, `a=new ${SAME}`));
+    await synced(fixture, live);
+    assert.equal(live.get('a'), 'new');
+  });
+
+  test(`a worker runs a job that was sent to an old copy before it reconnected (restart: ${restarts})`, async (t) => {
+    const fixture = await setUp(t);
+    const done: string[] = [];
+    await using _worker = fixture.kv.queue('jobs', text).work((value) => void done.push(value));
+    const run = async (value: string) => {
+      await fixture.connect().queue('jobs', text).send(value);
+      await fixture.until(() => done.includes(value));
+      await fixture.advance(1000);
+    };
+    await run('kept');
+    await putBackCopy(
+      fixture,
+      () => run('lost'),
+      (kv) =>
+        kv
+          .queue('jobs', text)
+          .send('new')
+          .then(() => write(kv, SAME)),
+    );
+    await fixture.until(() => done.includes('new'));
+  });
+}
+
+test('a watch continues on a copy that has all that it has seen', async (t) => {
+  const fixture = await setUp(t);
+  const outcomes = await watchKeys(fixture);
+  await write(fixture.kv, 'kept=1');
+  await outcomes(1);
+  await restart(fixture, fixture.copyDisk(), (kv) => write(kv, 'first=1'));
+  assert.equal(await outcomes(2), 'kept first');
+});
+
+test('a live map notices an old copy that is put back after it has had to load again', async (t) => {
+  let beforeRead: (() => Promise<void>) | undefined;
+  const fixture = await setUp(t, async (path, send) => {
+    if (path === '/etcdserverpb.KV/Range') await beforeRead?.();
+    return send();
+  });
+  await write(fixture.kv, 'a=kept');
+  const copy = fixture.copyDisk();
+  await write(fixture.kv, 'a=lost');
+  await using live = await fixture.kv.live();
+  await synced(fixture, live);
+  beforeRead = async () => {
+    beforeRead = undefined;
+    await restart(fixture, copy, (kv) => write(kv, `a=new ${SAME}`));
+  };
+  await restart(fixture, 'kept', async (kv) => {
+    await write(kv, 'other=1 other=2 other=3');
+    await fixture.admin.compact((await kv.entry('other')).revision);
+  });
+  await fixture.until(() => live.get('a') === 'new');
 });
 
 for (const waits of ['sync', 'time'])

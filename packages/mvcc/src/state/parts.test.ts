@@ -82,7 +82,7 @@ async function adopt(engine: Engine, { state }: Store): Promise<Store> {
 }
 
 /** For each part, sequences of commands that each lead from `SETUP` to another state. */
-const variants: Record<Exclude<PartName, 'authors' | 'historyUsage'>, Command[][]> = {
+const variants: Record<Exclude<PartName, 'authors' | 'historyUsage' | 'epochs'>, Command[][]> = {
   keys: [[], [{ kind: 'put', request: put('other', '') }], [{ kind: 'compact', request: { revision: 2, physical: false } }]],
   leases: [[GRANT], OWNED_LEASE],
   expiries: [[write(keyspb.KeyChangeKind.TOUCH, 6000)], [{ kind: 'expire', request: { fromMs: 0, toMs: 1, keys: [] } }]],

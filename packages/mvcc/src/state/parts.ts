@@ -204,6 +204,15 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     adopt: ({ skipped, keys }, keepsHistory) => skipped.set(keepsHistory ? skipped.after(keys.state.compactRevision) : []),
     check: PRIMARY,
   },
+  epochs: {
+    records: inMeta('epochs'),
+    digest: 'healthy members differ, because an older version records none',
+    level: () => LEVEL.first,
+    export: OF_OLD_CLUSTER,
+    import: OF_OLD_CLUSTER,
+    adopt: OF_OLD_CLUSTER,
+    check: PRIMARY,
+  },
 };
 
 type Column<K extends keyof StatePart> = { readonly name: PartName; readonly run: Exclude<StatePart[K], string> }[];

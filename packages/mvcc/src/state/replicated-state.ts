@@ -11,6 +11,7 @@ import { Quotas } from '../quotas/quotas.ts';
 import { RateLimits } from '../quotas/rate-limits.ts';
 import { WriteSessions } from '../sessions/write-sessions.ts';
 import { Cluster } from '../storage/cluster.ts';
+import { Epochs } from '../storage/epochs.ts';
 import { History } from '../storage/history.ts';
 import { type StoreKeyspaces, keyspacesOf } from '../storage/keyspaces.ts';
 import { SkippedRevisions } from '../storage/skipped-revisions.ts';
@@ -33,6 +34,7 @@ export class ReplicatedState {
   readonly sessions: WriteSessions;
   readonly historyUsage: HistoryUsage;
   readonly skipped: SkippedRevisions;
+  readonly epochs: Epochs;
 
   /** Loads every part. Throws `StoreError` with code `corrupt` on a malformed record. */
   constructor(engine: Engine) {
@@ -49,6 +51,7 @@ export class ReplicatedState {
     this.sessions = new WriteSessions(this.spaces, this.keys.state);
     this.historyUsage = new HistoryUsage(this.spaces, this.keys.state.compactRevision);
     this.skipped = new SkippedRevisions(this.spaces);
+    this.epochs = new Epochs(this.spaces, this.keys.state);
     this.auth.listen({
       onUserChanged: (name) => {
         if (this.auth.user(name) !== undefined) return;

@@ -54,6 +54,8 @@ import type {
   DowngradeRequest,
   DowngradeResponse,
   DowngradeVersionTestRequest,
+  Epoch,
+  EpochList,
   HashKVRequest,
   HashKVResponse,
   HashRequest,
@@ -1252,11 +1254,12 @@ export function createWatchResponse(fields: Partial<WatchResponse>): WatchRespon
     fragment: fields.fragment ?? false,
     events: fields.events ?? noItems,
     storeId: fields.storeId ?? EMPTY,
+    epochs: fields.epochs,
   };
 }
 
 export function readWatchResponse(r: Reader, end: number, before: WatchResponse): WatchResponse {
-  let { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events, storeId } = before;
+  let { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events, storeId, epochs } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -1287,15 +1290,23 @@ export function readWatchResponse(r: Reader, end: number, before: WatchResponse)
       case 8002:
         storeId = r.bytes();
         break;
+      case 8010:
+        epochs = readEpochList(r, r.enter(), epochs ?? emptyEpochList);
+        break;
       default:
-        r.unknown(tag, [1, 2, 3, 4, 5, 6, 7, 11, 1000]);
+        r.unknown(tag, [1, 2, 3, 4, 5, 6, 7, 11, 1000, 1001]);
     }
   }
   r.leave(end);
-  return { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events, storeId };
+  return { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events, storeId, epochs };
 }
 
 export function writeWatchResponse(w: Writer, m: WatchResponse): void {
+  if (m.epochs !== undefined) {
+    const end = w.mark();
+    writeEpochList(w, m.epochs);
+    w.close(8010, end);
+  }
   if (m.storeId.length > 0) w.bytes(8002, m.storeId);
   for (let i = m.events.length - 1; i >= 0; i--) {
     const end = w.mark();
@@ -1313,6 +1324,66 @@ export function writeWatchResponse(w: Writer, m: WatchResponse): void {
     writeResponseHeader(w, m.header);
     w.close(10, end);
   }
+}
+
+export function createEpochList(fields: Partial<EpochList>): EpochList {
+  return { list: fields.list ?? noItems };
+}
+
+export const emptyEpochList: EpochList = createEpochList({});
+
+export function readEpochList(r: Reader, end: number, before: EpochList): EpochList {
+  let { list } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10:
+        list = append(list, readEpoch(r, r.enter(), emptyEpoch));
+        break;
+      default:
+        r.unknown(tag, [1]);
+    }
+  }
+  r.leave(end);
+  return { list };
+}
+
+export function writeEpochList(w: Writer, m: EpochList): void {
+  for (let i = m.list.length - 1; i >= 0; i--) {
+    const end = w.mark();
+    writeEpoch(w, m.list[i] as Epoch);
+    w.close(10, end);
+  }
+}
+
+export function createEpoch(fields: Partial<Epoch>): Epoch {
+  return { firstRevision: fields.firstRevision ?? 0, id: fields.id ?? 0 };
+}
+
+export const emptyEpoch: Epoch = createEpoch({});
+
+export function readEpoch(r: Reader, end: number, before: Epoch): Epoch {
+  let { firstRevision, id } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        firstRevision = r.int64Number();
+        break;
+      case 16:
+        id = r.uint32();
+        break;
+      default:
+        r.unknown(tag, [1, 2]);
+    }
+  }
+  r.leave(end);
+  return { firstRevision, id };
+}
+
+export function writeEpoch(w: Writer, m: Epoch): void {
+  if (m.id !== 0) w.uint32(16, m.id);
+  if (m.firstRevision !== 0) w.int64Number(8, m.firstRevision);
 }
 
 export function createLeaseGrantRequest(fields: Partial<LeaseGrantRequest>): LeaseGrantRequest {

@@ -530,14 +530,56 @@ export interface WatchResponse {
    * in a response with `created`, if the stream has the metadata `distrokv-store-id: true`.
    */
   readonly storeId: Uint8Array;
+  /**
+   * A DistroKV extension for a stream that has the metadata `distrokv-epochs: true`. It is set in a response with `created`.
+   * When it changes, it comes in a response of its own, with the watch ID -1, whose revision is no progress notification.
+   */
+  readonly epochs: EpochList | undefined;
 }
 export const WatchResponse: GeneratedType<WatchResponse> = messageType(
   'etcdserverpb.WatchResponse',
   codec.createWatchResponse,
   codec.readWatchResponse,
   codec.writeWatchResponse,
-  { header: 1, watchId: 2, created: 3, canceled: 4, compactRevision: 5, cancelReason: 6, fragment: 7, events: 11, storeId: 1000 },
+  {
+    header: 1,
+    watchId: 2,
+    created: 3,
+    canceled: 4,
+    compactRevision: 5,
+    cancelReason: 6,
+    fragment: 7,
+    events: 11,
+    storeId: 1000,
+    epochs: 1001,
+  },
 );
+
+/**
+ * The latest epochs of a store's history, in ascending order. The last one reaches up to the revision of every response,
+ * until the next list is sent.
+ */
+export interface EpochList {
+  readonly list: readonly Epoch[];
+}
+export const EpochList: GeneratedType<EpochList> = messageType(
+  'etcdserverpb.EpochList',
+  codec.createEpochList,
+  codec.readEpochList,
+  codec.writeEpochList,
+  { list: 1 },
+);
+
+/** The revisions that one Raft term has created. */
+export interface Epoch {
+  readonly firstRevision: number;
+  /** Tells the epoch from one that a copy of the store has begun. 0 stands for all epochs that are no longer listed. */
+  readonly id: number;
+}
+export const Epoch: GeneratedType<Epoch> = messageType('etcdserverpb.Epoch', codec.createEpoch, codec.readEpoch, codec.writeEpoch, {
+  firstRevision: 1,
+  id: 2,
+});
 
 /** The request of `Lease.LeaseGrant`. */
 export interface LeaseGrantRequest {

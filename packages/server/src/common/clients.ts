@@ -22,6 +22,11 @@ export function wantsStoreId({ metadata }: Call): boolean {
   return metadata.get('distrokv-store-id') === 'true';
 }
 
+/** Only a client that asks gets `WatchResponse.epochs`, because any other would take their response for a progress notification. */
+export function wantsEpochs({ metadata }: Call): boolean {
+  return metadata.get('distrokv-epochs') === 'true';
+}
+
 /** DistroKV's client repeats a call that has had no effect, on another member if it has one. */
 export function isOwnClient({ isOwnProcess, metadata }: Call): boolean {
   return isOwnProcess === true || metadata.get('user-agent')?.startsWith('grpc-typescript-distrokv/') === true;

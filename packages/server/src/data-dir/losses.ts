@@ -32,6 +32,7 @@ const PARTS: Readonly<Record<PartName, string>> = {
   sessions: 'the outcomes of exactly-once writes',
   historyUsage: 'the history usage of users',
   skipped: 'the revisions that restores have skipped',
+  epochs: 'the epochs by which watches recognize the history',
 };
 
 /** Returns one line. */

@@ -43,7 +43,7 @@ import { type ServiceContext, header, isReplaced } from './context.ts';
 import { SLICE_MS } from '../../common/time-slices.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { watchRows } from '../pipeline/methods.ts';
-import { requiresLeader, wantsStoreId } from '../../common/clients.ts';
+import { requiresLeader, wantsEpochs, wantsStoreId } from '../../common/clients.ts';
 import { authorize } from '../pipeline/policy.ts';
 import { Requests } from './requests.ts';
 import { StreamedRevision } from './streamed-revision.ts';
@@ -89,6 +89,9 @@ export class WatchService {
     this.#context = context;
     context.store.watches.onWork(() => void this.#catchUpWatchers());
     context.store.watches.onDelivered(() => this.#flush());
+    context.store.epochs.onAdded = () => {
+      for (const stream of this.#streams) stream.sendEpochs();
+    };
     context.replica.onReadinessChange((isReady) => {
       // The store now passes through states that the member has never served.
       if (!isReady) for (const stream of this.#streams) stream.interrupt();
@@ -290,6 +293,14 @@ class WatchStream implements WatchSink {
       if (cancelReason !== undefined) this.#send({ header: header(this.#context, 0), watchId: watch.id, canceled: true, cancelReason });
     }
     if (saved.length > 0) this.#track();
+    this.sendEpochs();
+  }
+
+  /** The client must know of an epoch before any response has one of its revisions. */
+  sendEpochs(): void {
+    if (this.#isEnded || this.#watches.size === 0 || !wantsEpochs(this.#call)) return;
+    const { epochs, state } = this.#context.store;
+    this.#send({ header: header(this.#context, state.revision), watchId: NO_WATCHER, epochs: { list: epochs.list } });
   }
 
   /**
@@ -368,7 +379,8 @@ class WatchStream implements WatchSink {
     if (refusal !== undefined) return reject(refusal);
     this.#track();
     const storeId = wantsStoreId(this.#call) ? (store.cluster.uuid ?? NIL_UUID) : EMPTY;
-    this.#send({ header: header(this.#context, revision), watchId: id, created: true, storeId });
+    const epochs = wantsEpochs(this.#call) ? { list: store.epochs.list } : undefined;
+    this.#send({ header: header(this.#context, revision), watchId: id, created: true, storeId, epochs });
   }
 
   /** Returns the reason if a limit of the sender refuses the watch. */

@@ -297,6 +297,7 @@ export class Applier {
    */
   #commit(entry: Entry, applied: EntryProgress | undefined): Promise<void> | undefined {
     const { store, proposals } = this.#options;
+    store.epochs.record(entry.term, applied?.proposal.session);
     const stall = store.commit(entry.index, entry.term);
     if (applied?.results) proposals.settle(applied.proposal.sequence, applied.results);
     if (entry.term > this.#term) {

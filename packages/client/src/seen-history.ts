@@ -1,0 +1,42 @@
+// What a watch knows of the history that it has followed, by which it notices an old copy of its store that has gone on
+// differently. Such a copy has the ID of the store, and may have passed the watch's revision.
+//
+// A member lists the epochs of its history when it creates a watch, and again when one is added. Two stores have the same
+// history up to a revision if that revision lies in the same epoch in both.
+import type { etcdserverpb as pb } from '@distrokv/proto';
+
+/** The ID that a member gives to all epochs that it no longer lists. */
+const FORGOTTEN = 0;
+
+/** The epochs of a store, as far as a watch has followed it. One instance may serve consecutive watches. */
+export class SeenHistory {
+  /** The revision up to which the watch relies on the history. */
+  revision = 0;
+  #epochs: readonly pb.Epoch[] = [];
+  readonly #onOtherHistory: (() => void) | undefined;
+
+  constructor(onOtherHistory?: () => void) {
+    this.#onOtherHistory = onOtherHistory;
+  }
+
+  /**
+   * Takes note that a member with these epochs is at `revision`. Returns false if its history is another one, or if it has
+   * forgotten the epoch in question. That history then counts as the one that was seen.
+   */
+  continuesWith(epochs: readonly pb.Epoch[], revision: number): boolean {
+    const isSame = epochs === this.#epochs || agreeAt(this.#epochs, epochs, Math.min(revision, this.revision));
+    // A member that lags has yet to show that it has the rest of the history.
+    if (isSame && revision < this.revision && this.#epochs.length > 0) return true;
+    this.#epochs = epochs;
+    this.revision = revision;
+    if (!isSame) this.#onOtherHistory?.();
+    return isSame;
+  }
+}
+
+/** A revision that etcd or an older version has created is in no epoch, and contradicts nothing. */
+function agreeAt(seen: readonly pb.Epoch[], listed: readonly pb.Epoch[], revision: number): boolean {
+  const [before, now] = [seen, listed].map((epochs) => epochs.findLast(({ firstRevision }) => firstRevision <= revision));
+  if (before === undefined || now === undefined || before.id === FORGOTTEN) return true;
+  return before.id === now.id && before.firstRevision === now.firstRevision;
+}
