@@ -3,19 +3,23 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SeenHistory } from './seen-history.ts';
 
-/** Each response is `FIRST:ID … @REVISION`. Returns whether each one continues the history. */
+/** Each response is `FIRST:TERM … @REVISION`. The ID is 1 unless `#ID` follows the term. Returns whether each one continues the history. */
 function follow(...responses: string[]): boolean[] {
   const history = new SeenHistory();
   return responses.map((response) => {
-    const numbers = Array.from(response.matchAll(/(\d+):(\d+)/g), ([, first, id]) => ({ firstRevision: Number(first), id: Number(id) }));
-    return history.continuesWith(numbers, Number(response.split('@')[1]));
+    const epochs = Array.from(response.matchAll(/(\d+):(\d+)(?:#(\d+))?/g), ([, first, term, id = 1]) => ({
+      firstRevision: Number(first),
+      term: Number(term),
+      id: Number(id),
+    }));
+    return history.continuesWith(epochs, Number(response.split('@')[1]));
   });
 }
 
 test('a later epoch continues the history, and one that takes a seen revision does not', () => {
   assert.deepEqual(follow('2:1 @9', '2:1 10:2 @20'), [true, true]);
   assert.deepEqual(follow('2:1 @9', '2:1 9:2 @20'), [true, false]);
-  assert.deepEqual(follow('2:1 5:2 @9', '2:1 5:3 @20'), [true, false]);
+  assert.deepEqual(follow('2:1 5:2 @9', '2:1 5:2#2 @20'), [true, false]);
   assert.deepEqual(follow('2:1 5:2 @9', '2:1 @20'), [true, false]);
 });
 
@@ -29,8 +33,13 @@ test('a history that has been reported counts as seen', () => {
 });
 
 test('a watch cannot continue from a forgotten epoch, but can on a member that is still in one', () => {
-  assert.deepEqual(follow('2:1 @9', '0:0 10:2 @20'), [true, false]);
-  assert.deepEqual(follow('0:0 10:2 @20', '2:1 @9'), [true, true]);
+  assert.deepEqual(follow('2:1 @9', '0:0#0 10:2 @20'), [true, false]);
+  assert.deepEqual(follow('0:0#0 10:2 @20', '2:1 @9'), [true, true]);
+});
+
+test('of an epoch in which a member was upgraded, only the term is compared', () => {
+  assert.deepEqual(follow('2:1 @9', '7:1#0 @10', '8:1#0 @11', '2:1 @12'), [true, true, true, true]);
+  assert.deepEqual(follow('7:1#0 @10', '7:1#0 9:2 @20'), [true, false]);
 });
 
 test('revisions in no epoch contradict nothing, so a watch lasts through a rolling upgrade', () => {

@@ -5,8 +5,18 @@
 // history up to a revision if that revision lies in the same epoch in both.
 import type { etcdserverpb as pb } from '@distrokv/proto';
 
-/** The ID that a member gives to all epochs that it no longer lists. */
+/** The term that a member gives to all epochs that it no longer lists. */
 const FORGOTTEN = 0;
+/** The ID of an epoch whose beginning a member has missed, because it was upgraded meanwhile. */
+const UNKNOWN = 0;
+
+let lastList: readonly pb.Epoch[] = [];
+
+/** Returns an equal list, so that the many watches of one store do not each keep a copy. */
+export function sharedList(epochs: readonly pb.Epoch[]): readonly pb.Epoch[] {
+  const isEqual = epochs.length === lastList.length && epochs.every((epoch, i) => isSameEpoch(epoch, lastList[i]));
+  return isEqual ? lastList : (lastList = epochs);
+}
 
 /** The epochs of a store, as far as a watch has followed it. One instance may serve consecutive watches. */
 export class SeenHistory {
@@ -37,6 +47,10 @@ export class SeenHistory {
 /** A revision that etcd or an older version has created is in no epoch, and contradicts nothing. */
 function agreeAt(seen: readonly pb.Epoch[], listed: readonly pb.Epoch[], revision: number): boolean {
   const [before, now] = [seen, listed].map((epochs) => epochs.findLast(({ firstRevision }) => firstRevision <= revision));
-  if (before === undefined || now === undefined || before.id === FORGOTTEN) return true;
-  return before.id === now.id && before.firstRevision === now.firstRevision;
+  if (before === undefined || now === undefined || before.term === FORGOTTEN) return true;
+  return before.id === UNKNOWN || now.id === UNKNOWN ? before.term === now.term : isSameEpoch(before, now);
+}
+
+function isSameEpoch(a: pb.Epoch, b: pb.Epoch | undefined): boolean {
+  return a.firstRevision === b?.firstRevision && a.term === b.term && a.id === b.id;
 }

@@ -16,7 +16,7 @@ import { withOwnBuffers } from './own-buffers.ts';
 import { summarizeRequest } from './request-summary.ts';
 import { Backoff } from './retry.ts';
 import { isTemporaryFailure } from './retry-policy.ts';
-import { SeenHistory } from './seen-history.ts';
+import { SeenHistory, sharedList } from './seen-history.ts';
 import { sleep } from './sleep.ts';
 import type { RoutedStream, Pool } from './pool.ts';
 import { type BytesLike, type KeySelection, keyRange } from './key-range.ts';
@@ -119,7 +119,7 @@ export async function* watch(
           if (tokenExpired) break;
           throw cancellationError(response, keyRange(key, options));
         }
-        epochs = response.epochs?.list ?? epochs;
+        if (response.epochs !== undefined) epochs = sharedList(response.epochs.list);
         const isSameHistory = history.continuesWith(epochs, revision);
         if (response.created) {
           const storeId = response.storeId.length > 0 ? hex(response.storeId) : undefined;

@@ -11,9 +11,9 @@ import { openStoreEngine } from './open-engine.ts';
 
 /**
  * Each step is an entry, after which the store is loaded again: `T` begins a term, `w` writes, and `-` changes no key. With
- * `!`, an older version applies it. Returns the first revisions of the epochs.
+ * `!`, an older version applies it. Returns the first revisions of the epochs, with `?` if one has no ID.
  */
-async function epochsAfter(steps: string): Promise<number[]> {
+async function epochsAfter(steps: string): Promise<string> {
   const engine = await openStoreEngine({ env: createMemoryEnv({ seed: 1 }), directory: '/db', memtableBytes: 64 << 10 });
   let store = new Store(engine);
   await store.bootstrap([pb.Member.create({ id: 1n })]);
@@ -25,25 +25,25 @@ async function epochsAfter(steps: string): Promise<number[]> {
     store = new Store(engine);
   }
   await engine.close();
-  return store.epochs.list.map(({ firstRevision }) => firstRevision);
+  return store.epochs.list.map(({ firstRevision, id }) => `${firstRevision}${id === 0 ? '?' : ''}`).join(' ');
 }
 
 test('an epoch begins with the first write of a term', async () => {
-  assert.deepEqual(await epochsAfter('T - w w T - T w T'), [2, 4]);
+  assert.deepEqual(await epochsAfter('T - w w T - T w T'), '2 4');
 });
 
 test('the command that opens a restored log has no session, so it names no epoch', async () => {
-  assert.deepEqual(await epochsAfter('Tw - w'), [3]);
+  assert.deepEqual(await epochsAfter('Tw - w'), '3');
 });
 
-test('a store has no epoch that an older version has begun, and none before that', async () => {
-  assert.deepEqual(await epochsAfter('T! w! w T w'), [4]);
-  assert.deepEqual(await epochsAfter('T w T! w! w'), []);
-  assert.deepEqual(await epochsAfter('T w T w! w T w'), [5]);
-  assert.deepEqual(await epochsAfter('T w w! T w'), [2, 4]);
+test('an epoch that an older version may have begun has no ID, and those before it are forgotten', async () => {
+  assert.deepEqual(await epochsAfter('T! w! w T w'), '3? 4');
+  assert.deepEqual(await epochsAfter('T w T! w! w'), '4?');
+  assert.deepEqual(await epochsAfter('T w T w! w T w'), '4? 5');
+  assert.deepEqual(await epochsAfter('T w w! T w'), '2 4');
 });
 
 test('one mark stands for the epochs beyond the limit', async () => {
   const latest = Array.from({ length: MAX_EPOCHS }, (_, i) => 5 + i);
-  assert.deepEqual(await epochsAfter('T w '.repeat(MAX_EPOCHS + 3).trim()), [0, ...latest]);
+  assert.deepEqual(await epochsAfter('T w '.repeat(MAX_EPOCHS + 3).trim()), ['0?', ...latest].join(' '));
 });

@@ -4,12 +4,11 @@
 // term before it can write, so the two histories part where an epoch begins. Both may use the same term, however. An epoch
 // is therefore named after its first write's proposer, whose session number is random for each process.
 //
-// Older versions record no epochs, so a member may know fewer than its peers. What it records is always true: it names only
-// an epoch whose term it has seen begin, and it forgets all of them if another version has applied entries in between.
+// Older versions record no epochs, so a member may know fewer than its peers. What it records is always true: it forgets all
+// epochs if another version has begun one, and it gives no ID to an epoch whose beginning it may have missed.
 import { type Term, VarintReader, utf8, varints } from '@distrokv/base';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
-import { mix } from '../hash/mix.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
 import type { StoreState } from './state.ts';
 
@@ -17,7 +16,7 @@ const KEY = utf8('epochs');
 /** A watch that has been disconnected while this many epochs began cannot resume. */
 export const MAX_EPOCHS = 64;
 /** Stands for all epochs before the last `MAX_EPOCHS`. */
-const FORGOTTEN: pb.Epoch = { firstRevision: 0, id: 0 };
+const FORGOTTEN: pb.Epoch = { firstRevision: 0, term: 0, id: 0 };
 
 export class Epochs {
   /** In ascending order. The last one includes the store's revision. */
@@ -27,22 +26,26 @@ export class Epochs {
   readonly #spaces: StoreKeyspaces;
   readonly #state: StoreState;
   /** The revision with which the next epoch begins, or 0 once the current term has created one. */
-  #nextRevision = 0;
+  #nextRevision: number;
+  /** Whether the current term is known to have created no revision before `#nextRevision`. */
+  #knowsBeginning = false;
 
   /** `state` is updated in place. Throws `StoreError` with code `corrupt` on a malformed record. */
   constructor(spaces: StoreKeyspaces, state: StoreState) {
     this.#spaces = spaces;
     this.#state = state;
+    this.#nextRevision = state.revision + 1;
     const stored = spaces.meta.getSync(KEY);
     if (stored === undefined) return;
     const reader = new VarintReader(stored);
     const [term, nextRevision] = [reader.varint(), reader.varint()];
     const list: pb.Epoch[] = [];
-    while (!reader.done) list.push({ firstRevision: reader.varint(), id: reader.varint() });
+    while (!reader.done) list.push({ firstRevision: reader.varint(), term: reader.varint(), id: reader.varint() });
     if (!reader.ok) throw new StoreError('corrupt', 'failed to decode the epochs of the history');
     if (term !== state.appliedTerm || (nextRevision !== 0 && nextRevision !== state.revision + 1)) return;
     this.list = list;
     this.#nextRevision = nextRevision;
+    this.#knowsBeginning = true;
   }
 
   /** Call it after an entry's commands, before it is committed. `session` is that of its proposal, if it is one. */
@@ -50,9 +53,11 @@ export class Epochs {
     const { appliedTerm, revision } = this.#state;
     if (term > appliedTerm) {
       this.#nextRevision = revision + 1;
+      this.#knowsBeginning = true;
       this.#write(term);
     } else if (this.#nextRevision !== 0 && revision >= this.#nextRevision) {
-      const list = [...this.list, { firstRevision: this.#nextRevision, id: mix(session, term) >>> 0 || 1 }];
+      const id = this.#knowsBeginning ? session || 1 : 0;
+      const list = [...this.list, { firstRevision: this.#nextRevision, term, id }];
       this.list = list.length > MAX_EPOCHS ? [FORGOTTEN, ...list.slice(-MAX_EPOCHS)] : list;
       this.#nextRevision = 0;
       this.#write(term);
@@ -61,7 +66,7 @@ export class Epochs {
   }
 
   #write(term: Term): void {
-    const fields = this.list.flatMap(({ firstRevision, id }) => [firstRevision, id]);
+    const fields = this.list.flatMap((epoch) => [epoch.firstRevision, epoch.term, epoch.id]);
     this.#spaces.writer.put(this.#spaces.meta, KEY, varints(term, this.#nextRevision, ...fields));
   }
 }

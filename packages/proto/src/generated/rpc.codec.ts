@@ -1357,13 +1357,13 @@ export function writeEpochList(w: Writer, m: EpochList): void {
 }
 
 export function createEpoch(fields: Partial<Epoch>): Epoch {
-  return { firstRevision: fields.firstRevision ?? 0, id: fields.id ?? 0 };
+  return { firstRevision: fields.firstRevision ?? 0, term: fields.term ?? 0, id: fields.id ?? 0 };
 }
 
 export const emptyEpoch: Epoch = createEpoch({});
 
 export function readEpoch(r: Reader, end: number, before: Epoch): Epoch {
-  let { firstRevision, id } = before;
+  let { firstRevision, term, id } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -1371,18 +1371,22 @@ export function readEpoch(r: Reader, end: number, before: Epoch): Epoch {
         firstRevision = r.int64Number();
         break;
       case 16:
+        term = r.int64Number();
+        break;
+      case 24:
         id = r.uint32();
         break;
       default:
-        r.unknown(tag, [1, 2]);
+        r.unknown(tag, [1, 2, 3]);
     }
   }
   r.leave(end);
-  return { firstRevision, id };
+  return { firstRevision, term, id };
 }
 
 export function writeEpoch(w: Writer, m: Epoch): void {
-  if (m.id !== 0) w.uint32(16, m.id);
+  if (m.id !== 0) w.uint32(24, m.id);
+  if (m.term !== 0) w.int64Number(16, m.term);
   if (m.firstRevision !== 0) w.int64Number(8, m.firstRevision);
 }
 

@@ -573,12 +573,18 @@ export const EpochList: GeneratedType<EpochList> = messageType(
 /** The revisions that one Raft term has created. */
 export interface Epoch {
   readonly firstRevision: number;
-  /** Tells the epoch from one that a copy of the store has begun. 0 stands for all epochs that are no longer listed. */
+  /** 0 stands for all epochs that are no longer listed. */
+  readonly term: number;
+  /**
+   * Tells the epoch from one that a copy of the store has begun in the same term. It is 0 if the member was upgraded during
+   * the term, whose revisions may then begin before `first_revision`.
+   */
   readonly id: number;
 }
 export const Epoch: GeneratedType<Epoch> = messageType('etcdserverpb.Epoch', codec.createEpoch, codec.readEpoch, codec.writeEpoch, {
   firstRevision: 1,
-  id: 2,
+  term: 2,
+  id: 3,
 });
 
 /** The request of `Lease.LeaseGrant`. */
