@@ -9,7 +9,7 @@ import { MODES, missedTargets, rowOf, summarizeFigures } from './control-plane/f
 import { loadOptions, prepareHost } from './control-plane/host.mjs';
 import { INCIDENTS } from './control-plane/incidents.mjs';
 
-export { format, summarize } from './control-plane/figures.mjs';
+export { format, summarize, tableOf } from './control-plane/figures.mjs';
 
 /**
  * @typedef {import('./control-plane/host.mjs').LoadSettings & import('../lib/cluster.mjs').ComparisonSettings &

@@ -29,7 +29,7 @@ const CHARTS = {
 const SUMMARIES = {
   'application-headline': applicationHeadline,
   'etcd-headline': etcdHeadline,
-  'control-plane-overview': () => firstTableOf('control-plane'),
+  'control-plane-overview': controlPlaneOverview,
   machines,
 };
 const BLOCK = /^<!-- begin: results of (\S+) -->\n[^]*?^<!-- end: results of \1 -->$/gm;
@@ -69,16 +69,17 @@ async function fillBlocks(page, files) {
 }
 
 /** Returns the paragraphs of a benchmark's block: the caption, and then the tables. */
-async function tablesOf(name) {
-  const rows = readResults(name);
+async function tablesOf(name, rows = readResults(name)) {
   if (Object.keys(rows).length === 0) return [];
   const benchmark = await import(`./${name}.mjs`);
   const { format, summarize = format } = benchmark;
   return [describeRuns(rows, benchmark), summarize(roundsByRow(rows))];
 }
 
-async function firstTableOf(name) {
-  const [caption, tables] = await tablesOf(name);
+/** The first table, whose API server is connected to all members. */
+async function controlPlaneOverview() {
+  const rows = Object.entries(readResults('control-plane')).filter(([row]) => row.startsWith('all/'));
+  const [caption, tables] = await tablesOf('control-plane', Object.fromEntries(rows));
   return caption === undefined ? [] : [caption, tables.split('\n\n')[0]];
 }
 

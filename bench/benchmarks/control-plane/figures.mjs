@@ -31,6 +31,9 @@ const SATURATED_PERCENT = 90;
 /** @type {(mode: string, incident: string, server: string) => string} */
 export const rowOf = (mode, incident, server) => `${mode}/${incident}/${server}`;
 
+/** @param {string} row */
+export const tableOf = (row) => Object.entries(MODES).find(([mode]) => row.startsWith(`${mode}/`))?.[1];
+
 /**
  * Returns the values of DistroKV's rounds and of etcd's.
  *

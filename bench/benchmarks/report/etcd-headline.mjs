@@ -2,7 +2,7 @@
 import { boldHighest, boldLowest, mediansOf, totalsOf } from '../../lib/comparison.mjs';
 import { formatNumber, formatTable } from '../../lib/report.mjs';
 import { readResults, roundsByRow } from '../../lib/results.mjs';
-import { pairedIncident } from '../control-plane/figures.mjs';
+import { pairedIncident, rowOf } from '../control-plane/figures.mjs';
 import { formatPercentiles } from '../fleet/percentiles.mjs';
 import { hasBothServers } from '../fleet/phases.mjs';
 import { meansOf } from '../restart.mjs';
@@ -38,7 +38,7 @@ export function etcdHeadline() {
     const rounds = roundsOf(benchmark, roundsByRow(saved), name);
     if (rounds === undefined || !hasBothServers(rounds)) return [];
     const [load, link] = LOADS[benchmark];
-    const { run } = saved[name] ?? Object.values(saved)[0];
+    const { run } = saved[name] ?? saved[rowOf('all', name, 'distrokv')];
     return [{ run, cells: [`[${load}](${link}): ${label}`, ...cellsOf(rounds)] }];
   });
   if (rows.length === 0) return [];

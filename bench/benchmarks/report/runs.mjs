@@ -6,10 +6,18 @@ const NOTABLE_STOLEN_SHARE = 0.02;
 
 const LINE_LENGTH = 120;
 
-/** Returns a paragraph for each set of conditions. It names the rows of each run, unless they all come from one. */
+/**
+ * Returns a paragraph for each set of conditions. It names the rows of each run, unless they all come from one. If the
+ * benchmark has `tableOf`, a run of exactly one table is named by that table's title.
+ */
 export function describeRuns(rows, benchmark) {
   const runs = Map.groupBy(Object.keys(rows), (name) => sourceOf(rows[name], benchmark));
-  const namesOf = (names) => (names.length > Object.keys(rows).length / 2 ? 'most rows' : names.map((name) => `\`${name}\``).join(', '));
+  const tables = [...Map.groupBy(Object.keys(rows), (name) => benchmark.tableOf?.(name))];
+  const namesOf = (names) => {
+    const title = tables.find(([, all]) => all.join() === names.join())?.[0];
+    if (title !== undefined) return `"${title}"`;
+    return names.length > Object.keys(rows).length / 2 ? 'most rows' : names.map((name) => `\`${name}\``).join(', ');
+  };
   const sentenceOf = ([source, names]) => `The figures ${runs.size === 1 ? '' : `for ${namesOf(names)} `}are ${source}.`;
   const groups = Map.groupBy(runs, ([, [name]]) => conditionsOf(rows[name], benchmark));
   return [...groups].map(([conditions, each]) => wrap([conditions, ...each.map(sentenceOf)].join(' '))).join('\n\n');
