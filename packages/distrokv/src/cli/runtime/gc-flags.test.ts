@@ -20,26 +20,31 @@ test('the heap grows less between full collections under a low memory limit', ()
   assert.ok(growth(128) < growth(608));
 });
 
-test('a server that has become quiet collects early, although it was busy at its last collection', () => {
-  /** Returns whether V8 starts a full collection while the heap grows from about 40 MiB to twice that. */
-  const collects = (isBusy: boolean): boolean => {
-    const script = `
-      const { setFlagsFromString } = require('node:v8');
-      ${JSON.stringify(gcFlags(process.versions.v8))}.forEach(setFlagsFromString);
-      const grow = (kept) => kept.push(Array.from({ length: 128 }, () => new Array(1024).fill(0)));
-      const kept = [];
-      for (let mib = 0; mib < 40; mib++) grow(kept);
-      setImmediate(async () => {
-        require('node:vm').runInNewContext('gc')();
-        setFlagsFromString('--trace-incremental-marking');
-        ${JSON.stringify(heapGrowthFlags(Infinity, { isBusy, isNearLimit: false }))}.forEach(setFlagsFromString);
-        for (let mib = 0; mib < 40; mib++) await new Promise((resolve) => setTimeout(resolve, 1, grow(kept)));
-      });`;
-    // The memory reducer would start a collection on a timer.
-    const flags = ['--max-semi-space-size=2', '--no-memory-reducer'];
-    const { stdout, status } = spawnSync(process.execPath, [...flags, '-e', script], { encoding: 'utf8' });
-    assert.equal(status, 0);
-    return stdout.includes('[IncrementalMarking] Start (');
-  };
-  assert.deepEqual([collects(true), collects(false)], [false, true]);
-});
+/** Returns whether V8 starts a full collection while what it keeps grows from about 40 MiB to twice that, by `oneMiB` at a time. */
+function collects(oneMiB: string, isBusy: boolean): boolean {
+  const script = `
+    const { setFlagsFromString } = require('node:v8');
+    ${JSON.stringify(gcFlags(process.versions.v8))}.forEach(setFlagsFromString);
+    const grow = (kept) => kept.push(${oneMiB});
+    const kept = [];
+    for (let mib = 0; mib < 40; mib++) grow(kept);
+    setImmediate(async () => {
+      require('node:vm').runInNewContext('gc')();
+      setFlagsFromString('--trace-incremental-marking');
+      ${JSON.stringify(heapGrowthFlags(Infinity, { isBusy, isNearLimit: false }))}.forEach(setFlagsFromString);
+      for (let mib = 0; mib < 40; mib++) await new Promise((resolve) => setTimeout(resolve, 1, grow(kept)));
+    });`;
+  // The memory reducer would start a collection on a timer.
+  const flags = ['--max-semi-space-size=2', '--no-memory-reducer'];
+  const { stdout, status } = spawnSync(process.execPath, [...flags, '-e', script], { encoding: 'utf8' });
+  assert.equal(status, 0);
+  return stdout.includes('[IncrementalMarking] Start (');
+}
+
+for (const [memory, oneMiB] of Object.entries({
+  heap: 'Array.from({ length: 128 }, () => new Array(1024).fill(0))',
+  buffers: 'Buffer.alloc(1 << 20)',
+}))
+  test(`a busy server lets its ${memory} double, and one that has become quiet since its last collection collects early`, () => {
+    assert.deepEqual([collects(oneMiB, true), collects(oneMiB, false)], [false, true]);
+  });
