@@ -46,7 +46,7 @@ const COMPARISONS = [
     benchmark: 'queue',
     row: 'bullmq backlog-warm',
     sides: ['distrokv', 'bullmq'],
-    measurements: [['perSecond', 'jobs per second', boldHighest]],
+    measurements: [['perSecond', 'jobs per second, once warmed up', boldHighest]],
   },
 ];
 
