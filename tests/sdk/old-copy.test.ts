@@ -2,39 +2,71 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';
-import { connect } from '@distrokv/kv';
-import { READY, TestCluster } from '../support/cluster.ts';
+import { type Store, connect } from '@distrokv/kv';
+import { READY, TestCluster, distrokv } from '../support/cluster.ts';
+import { releasedProgram } from '../support/released.ts';
 
 const PATIENT = { connectTimeout: '60s', requestTimeout: '60s' } as const;
+const WATCHED_MEMBER = 2;
 
-test('a watch continues after a restart of all members, and fails with compacted on old copies', async () => {
-  await using cluster = await TestCluster.start(3);
-  await using kv = await connect(cluster.endpoint(2), PATIENT);
+/** Kills all members, and starts all but the watched one, so that its watch cannot resume before the writes. */
+async function restartOthers(cluster: TestCluster, whileDown: (directory: string) => void, ...keys: string[]): Promise<void> {
+  await Promise.all(cluster.members.map((member) => cluster.kill(member)));
+  for (const member of cluster.members) whileDown(cluster.dataDirectory(member));
+  await Promise.all([0, 1].map((member) => cluster.launch(member).waitForOutput(READY)));
+  await using writer = await connect(cluster.endpoints.slice(0, 2), PATIENT);
+  for (const key of keys) await writer.set(key, '');
+}
+
+/** The sockets of the killed members' locks cannot be copied. */
+function copy(directory: string): void {
+  fs.cpSync(directory, `${directory}.copy`, { recursive: true, filter: (file) => !fs.lstatSync(file).isSocket() });
+}
+
+function putBack(directory: string): void {
+  fs.rmSync(directory, { recursive: true });
+  fs.renameSync(`${directory}.copy`, directory);
+}
+
+/** Starts a watch, and returns a function that waits for its next key. */
+async function watchKeys(kv: Store): Promise<() => Promise<unknown>> {
   const watch = kv.watch();
   await watch.ready;
   const changes = watch[Symbol.asyncIterator]();
-  const nextKey = async () => (await changes.next()).value?.key;
+  return async () => (await changes.next()).value?.key;
+}
 
-  /** The watch's member starts last, when the others have made the writes. */
-  const restart = async (whileDown: (directory: string) => void, ...keys: string[]): Promise<void> => {
-    await Promise.all(cluster.members.map((member) => cluster.kill(member)));
-    for (const member of cluster.members) whileDown(cluster.dataDirectory(member));
-    await Promise.all([0, 1].map((member) => cluster.launch(member).waitForOutput(READY)));
-    await using writer = await connect(cluster.endpoints.slice(0, 2), PATIENT);
-    for (const key of keys) await writer.set(key, '');
-    await cluster.startAll();
-  };
-  // The sockets of the killed members' locks cannot be copied.
-  const copy = (from: string, to: string) => fs.cpSync(from, to, { recursive: true, filter: (file) => !fs.lstatSync(file).isSocket() });
-
+test('a watch continues after a restart of all members, and fails with compacted on old copies', async () => {
+  await using cluster = await TestCluster.start(3);
+  await using kv = await connect(cluster.endpoint(WATCHED_MEMBER), PATIENT);
+  const nextKey = await watchKeys(kv);
   await kv.set('kept', '');
   assert.equal(await nextKey(), 'kept');
-  await restart((directory) => copy(directory, `${directory}.copy`), 'lost');
+  await restartOthers(cluster, copy, 'lost');
+  await cluster.startAll();
   assert.equal(await nextKey(), 'lost');
-  const putBack = (directory: string): void => {
-    fs.rmSync(directory, { recursive: true });
-    fs.renameSync(`${directory}.copy`, directory);
-  };
-  await restart(putBack, 'first', 'second');
+  await restartOthers(cluster, putBack, 'first', 'second');
+  await cluster.startAll();
+  await assert.rejects(nextKey(), { code: 'compacted' });
+});
+
+test('a member that was upgraded during a term notices copies that elect that term again', async (t) => {
+  // The last release that records no epochs.
+  const released = releasedProgram('413736d0');
+  if ('missing' in released) return t.skip(released.missing);
+  await using cluster = await TestCluster.start(3, [], 0, released.program);
+  await restartOthers(cluster, copy, 'unseen');
+  await cluster.startAll();
+  await cluster.kill(WATCHED_MEMBER, 'SIGTERM');
+  cluster.program = distrokv;
+  await cluster.startAll();
+  await using kv = await connect(cluster.endpoint(WATCHED_MEMBER), PATIENT);
+  const nextKey = await watchKeys(kv);
+  for (const key of ['lost', 'also lost']) {
+    await kv.set(key, '');
+    assert.equal(await nextKey(), key);
+  }
+  await restartOthers(cluster, putBack, 'first', 'second', 'third', 'fourth');
+  await cluster.startAll();
   await assert.rejects(nextKey(), { code: 'compacted' });
 });

@@ -37,11 +37,6 @@ test('a watch cannot continue from a forgotten epoch, but can on a member that i
   assert.deepEqual(follow('0:0#0 10:2 @20', '2:1 @9'), [true, true]);
 });
 
-test('of an epoch in which a member was upgraded, only the term is compared', () => {
-  assert.deepEqual(follow('2:1 @9', '7:1#0 @10', '8:1#0 @11', '2:1 @12'), [true, true, true, true]);
-  assert.deepEqual(follow('7:1#0 @10', '7:1#0 9:2 @20'), [true, false]);
-});
-
 test('revisions in no epoch contradict nothing, so a watch lasts through a rolling upgrade', () => {
   assert.deepEqual(follow('@9', '5:1 @10', '@20', '5:1 15:2 @21', '25:3 @30'), [true, true, true, true, true]);
 });

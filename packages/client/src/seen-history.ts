@@ -7,8 +7,6 @@ import type { etcdserverpb as pb } from '@distrokv/proto';
 
 /** The term that a member gives to all epochs that it no longer lists. */
 const FORGOTTEN = 0;
-/** The ID of an epoch whose beginning a member has missed, because it was upgraded meanwhile. */
-const UNKNOWN = 0;
 
 let lastList: readonly pb.Epoch[] = [];
 
@@ -47,8 +45,7 @@ export class SeenHistory {
 /** A revision that etcd or an older version has created is in no epoch, and contradicts nothing. */
 function agreeAt(seen: readonly pb.Epoch[], listed: readonly pb.Epoch[], revision: number): boolean {
   const [before, now] = [seen, listed].map((epochs) => epochs.findLast(({ firstRevision }) => firstRevision <= revision));
-  if (before === undefined || now === undefined || before.term === FORGOTTEN) return true;
-  return before.id === UNKNOWN || now.id === UNKNOWN ? before.term === now.term : isSameEpoch(before, now);
+  return before === undefined || now === undefined || before.term === FORGOTTEN || isSameEpoch(before, now);
 }
 
 function isSameEpoch(a: pb.Epoch, b: pb.Epoch | undefined): boolean {

@@ -108,7 +108,10 @@ export const adminCommands: {
     addedBytes: () => 0,
     ifCorrupt: 'apply',
     scope: noKeys,
-    apply: ({ cluster }, member) => cluster.setAttributes(member),
+    apply: ({ cluster, epochs }, member) => {
+      epochs.endWithEntry();
+      return cluster.setAttributes(member);
+    },
   },
   timeline: {
     tag: 15,

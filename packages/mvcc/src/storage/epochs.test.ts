@@ -10,8 +10,8 @@ import { MAX_EPOCHS } from './epochs.ts';
 import { openStoreEngine } from './open-engine.ts';
 
 /**
- * Each step is an entry, after which the store is loaded again: `T` begins a term, `w` writes, and `-` changes no key. With
- * `!`, an older version applies it. Returns the first revisions of the epochs, with `?` if one has no ID.
+ * Each step is an entry, after which the store is loaded again: `T` begins a term, `w` writes, `p` publishes a member, and `-` changes no key. With
+ * `!`, an older version applies it. Returns the first revisions of the epochs.
  */
 async function epochsAfter(steps: string): Promise<string> {
   const engine = await openStoreEngine({ env: createMemoryEnv({ seed: 1 }), directory: '/db', memtableBytes: 64 << 10 });
@@ -20,12 +20,13 @@ async function epochsAfter(steps: string): Promise<string> {
   for (const step of steps.split(' ')) {
     const entryTerm = term(store.state.appliedTerm + Number(step.startsWith('T')));
     if (step.includes('w')) store.apply({ kind: 'put', request: put('key', '') });
+    if (step.includes('p')) store.apply({ kind: 'member-attributes', request: pb.Member.create({ id: 1n }) });
     if (!step.endsWith('!')) store.epochs.record(entryTerm, 7);
     await store.commit(logIndex(store.state.appliedIndex + 1), entryTerm);
     store = new Store(engine);
   }
   await engine.close();
-  return store.epochs.list.map(({ firstRevision, id }) => `${firstRevision}${id === 0 ? '?' : ''}`).join(' ');
+  return store.epochs.list.map(({ firstRevision }) => firstRevision).join(' ');
 }
 
 test('an epoch begins with the first write of a term', async () => {
@@ -36,14 +37,20 @@ test('the command that opens a restored log has no session, so it names no epoch
   assert.deepEqual(await epochsAfter('Tw - w'), '3');
 });
 
-test('an epoch that an older version may have begun has no ID, and those before it are forgotten', async () => {
-  assert.deepEqual(await epochsAfter('T! w! w T w'), '3? 4');
-  assert.deepEqual(await epochsAfter('T w T! w! w'), '4?');
-  assert.deepEqual(await epochsAfter('T w T w! w T w'), '4? 5');
+test('a store has no epoch that an older version has begun, and none before that', async () => {
+  assert.deepEqual(await epochsAfter('T! w! w T w'), '4');
+  assert.deepEqual(await epochsAfter('T w T! w! w'), '');
+  assert.deepEqual(await epochsAfter('T w T w! w T w'), '5');
   assert.deepEqual(await epochsAfter('T w w! T w'), '2 4');
+});
+
+test('a member that is published ends the epoch, so that one that was upgraded during it knows the next', async () => {
+  assert.deepEqual(await epochsAfter('T w w p w'), '2 4');
+  assert.deepEqual(await epochsAfter('T! w! w p w'), '4');
+  assert.deepEqual(await epochsAfter('T wp w'), '2 3');
 });
 
 test('one mark stands for the epochs beyond the limit', async () => {
   const latest = Array.from({ length: MAX_EPOCHS }, (_, i) => 5 + i);
-  assert.deepEqual(await epochsAfter('T w '.repeat(MAX_EPOCHS + 3).trim()), ['0?', ...latest].join(' '));
+  assert.deepEqual(await epochsAfter('T w '.repeat(MAX_EPOCHS + 3).trim()), [0, ...latest].join(' '));
 });

@@ -1,11 +1,11 @@
 // The epochs of the history, by which a client tells the store that it knew from an old copy that has gone on differently.
 //
-// An epoch is the run of revisions that the commands of one Raft term create. A member that starts on an old copy needs a new
+// An epoch is a run of revisions that the commands of one Raft term create. A member that starts on an old copy needs a new
 // term before it can write, so the two histories part where an epoch begins. Both may use the same term, however. An epoch
 // is therefore named after its first write's proposer, whose session number is random for each process.
 //
-// Older versions record no epochs, so a member may know fewer than its peers. What it records is always true: it forgets all
-// epochs if another version has begun one, and it gives no ID to an epoch whose beginning it may have missed.
+// Older versions record no epochs, so a member forgets its own if such a version has begun one. It then cannot name the current
+// epoch as its peers do. It therefore publishes its attributes again, which ends that epoch on every member.
 import { type Term, VarintReader, utf8, varints } from '@distrokv/base';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
@@ -25,16 +25,14 @@ export class Epochs {
   onAdded: () => void = () => {};
   readonly #spaces: StoreKeyspaces;
   readonly #state: StoreState;
-  /** The revision with which the next epoch begins, or 0 once the current term has created one. */
-  #nextRevision: number;
-  /** Whether the current term is known to have created no revision before `#nextRevision`. */
-  #knowsBeginning = false;
+  /** The revision with which the next epoch begins, 0 while the last one goes on, or undefined if that is not known. */
+  #nextRevision: number | undefined;
+  #endsWithEntry = false;
 
   /** `state` is updated in place. Throws `StoreError` with code `corrupt` on a malformed record. */
   constructor(spaces: StoreKeyspaces, state: StoreState) {
     this.#spaces = spaces;
     this.#state = state;
-    this.#nextRevision = state.revision + 1;
     const stored = spaces.meta.getSync(KEY);
     if (stored === undefined) return;
     const reader = new VarintReader(stored);
@@ -45,28 +43,35 @@ export class Epochs {
     if (term !== state.appliedTerm || (nextRevision !== 0 && nextRevision !== state.revision + 1)) return;
     this.list = list;
     this.#nextRevision = nextRevision;
-    this.#knowsBeginning = true;
+  }
+
+  /** False from an upgrade until the next term begins, or `endWithEntry` is called. */
+  get isRecording(): boolean {
+    return this.#nextRevision !== undefined;
+  }
+
+  /** Makes the current entry the last of its epoch. */
+  endWithEntry(): void {
+    this.#endsWithEntry = true;
   }
 
   /** Call it after an entry's commands, before it is committed. `session` is that of its proposal, if it is one. */
   record(term: Term, session = 0): void {
     const { appliedTerm, revision } = this.#state;
-    if (term > appliedTerm) {
-      this.#nextRevision = revision + 1;
-      this.#knowsBeginning = true;
-      this.#write(term);
-    } else if (this.#nextRevision !== 0 && revision >= this.#nextRevision) {
-      const id = this.#knowsBeginning ? session || 1 : 0;
-      const list = [...this.list, { firstRevision: this.#nextRevision, term, id }];
+    const [firstRevision = 0, isNewTerm] = [this.#nextRevision, term > appliedTerm];
+    if (!isNewTerm && firstRevision !== 0 && revision >= firstRevision) {
+      const list = [...this.list, { firstRevision, term, id: session }];
       this.list = list.length > MAX_EPOCHS ? [FORGOTTEN, ...list.slice(-MAX_EPOCHS)] : list;
-      this.#nextRevision = 0;
-      this.#write(term);
+      this.#setNext(term, 0);
       this.onAdded();
     }
+    if (isNewTerm || this.#endsWithEntry) this.#setNext(term, revision + 1);
+    this.#endsWithEntry = false;
   }
 
-  #write(term: Term): void {
+  #setNext(term: Term, nextRevision: number): void {
+    this.#nextRevision = nextRevision;
     const fields = this.list.flatMap((epoch) => [epoch.firstRevision, epoch.term, epoch.id]);
-    this.#spaces.writer.put(this.#spaces.meta, KEY, varints(term, this.#nextRevision, ...fields));
+    this.#spaces.writer.put(this.#spaces.meta, KEY, varints(term, nextRevision, ...fields));
   }
 }

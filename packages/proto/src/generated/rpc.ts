@@ -570,15 +570,12 @@ export const EpochList: GeneratedType<EpochList> = messageType(
   { list: 1 },
 );
 
-/** The revisions that one Raft term has created. */
+/** A run of revisions that one Raft term has created. */
 export interface Epoch {
   readonly firstRevision: number;
   /** 0 stands for all epochs that are no longer listed. */
   readonly term: number;
-  /**
-   * Tells the epoch from one that a copy of the store has begun in the same term. It is 0 if the member was upgraded during
-   * the term, whose revisions may then begin before `first_revision`.
-   */
+  /** Tells the epoch from one that a copy of the store has begun in the same term. */
   readonly id: number;
 }
 export const Epoch: GeneratedType<Epoch> = messageType('etcdserverpb.Epoch', codec.createEpoch, codec.readEpoch, codec.writeEpoch, {
