@@ -2,9 +2,12 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';
+import { createChannel } from '@distrokv/grpc';
 import { type Store, connect } from '@distrokv/kv';
+import { etcdserverpb as pb } from '@distrokv/proto';
 import { READY, TestCluster, distrokv } from '../support/cluster.ts';
 import { releasedProgram } from '../support/released.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const PATIENT = { connectTimeout: '60s', requestTimeout: '60s' } as const;
 const WATCHED_MEMBER = 2;
@@ -36,6 +39,15 @@ async function watchKeys(kv: Store): Promise<() => Promise<unknown>> {
   return async () => (await changes.next()).value?.key;
 }
 
+async function hasEpoch(endpoint: string): Promise<boolean> {
+  const channel = createChannel(endpoint);
+  using _closing = { [Symbol.dispose]: () => channel.close() };
+  const stream = channel.stream(pb.Watch.methods.watch, { metadata: { 'distrokv-epochs': 'true' } });
+  stream.send({ requestUnion: { case: 'createRequest', value: pb.WatchCreateRequest.create({}) } });
+  for await (const { epochs } of stream.responses) return epochs?.list[0] !== undefined;
+  return false;
+}
+
 test('a watch continues after a restart of all members, and fails with compacted on old copies', async () => {
   await using cluster = await TestCluster.start(3);
   await using kv = await connect(cluster.endpoint(WATCHED_MEMBER), PATIENT);
@@ -55,18 +67,20 @@ test('a member that was upgraded during a term notices copies that elect that te
   const released = releasedProgram('413736d0');
   if ('missing' in released) return t.skip(released.missing);
   await using cluster = await TestCluster.start(3, [], 0, released.program);
+  cluster.program = distrokv;
   await restartOthers(cluster, copy, 'unseen');
+  cluster.program = released.program;
   await cluster.startAll();
   await cluster.kill(WATCHED_MEMBER, 'SIGTERM');
   cluster.program = distrokv;
   await cluster.startAll();
   await using kv = await connect(cluster.endpoint(WATCHED_MEMBER), PATIENT);
+  await waitUntil('the member has an epoch', () => kv.set('unseen', '').then(() => hasEpoch(cluster.endpoint(WATCHED_MEMBER))));
   const nextKey = await watchKeys(kv);
-  for (const key of ['lost', 'also lost']) {
-    await kv.set(key, '');
-    assert.equal(await nextKey(), key);
-  }
-  await restartOthers(cluster, putBack, 'first', 'second', 'third', 'fourth');
+  await kv.set('lost', '');
+  assert.equal(await nextKey(), 'lost');
+  const { revision } = await kv.entry('lost');
+  await restartOthers(cluster, putBack, ...Array.from({ length: revision }, () => 'new'));
   await cluster.startAll();
   await assert.rejects(nextKey(), { code: 'compacted' });
 });

@@ -21,6 +21,7 @@ export const LEVELS: readonly string[] = [
   'skipping revisions after a restore, without compacting the history',
   'requiring the peer secret on every peer connection',
   'the state machine refuses a write that bypasses an index',
+  'members record the epochs of the history; no command needs this level',
 ];
 
 /**
@@ -47,6 +48,7 @@ export const LEVEL = {
   skippedRevisions: 8,
   peerSecret: 9,
   indexGuard: 10,
+  epochs: 11,
 } as const;
 
 const LEVEL_KEY = utf8('level');

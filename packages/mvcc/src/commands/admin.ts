@@ -109,8 +109,10 @@ export const adminCommands: {
     ifCorrupt: 'apply',
     scope: noKeys,
     apply: ({ cluster, epochs }, member) => {
-      epochs.endWithEntry();
-      return cluster.setAttributes(member);
+      const { sum } = cluster;
+      cluster.setAttributes(member);
+      if (cluster.sum === sum) epochs.endWithEntry();
+      return undefined;
     },
   },
   timeline: {

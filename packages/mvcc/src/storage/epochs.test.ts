@@ -10,7 +10,7 @@ import { MAX_EPOCHS } from './epochs.ts';
 import { openStoreEngine } from './open-engine.ts';
 
 /**
- * Each step is an entry, after which the store is loaded again: `T` begins a term, `w` writes, `p` publishes a member, and `-` changes no key. With
+ * Each step is an entry, after which the store is loaded again: `T` begins a term, `w` writes, `p` publishes the member unchanged, `r` renames it, and `-` changes no key. With
  * `!`, an older version applies it. Returns the first revisions of the epochs.
  */
 async function epochsAfter(steps: string): Promise<string> {
@@ -21,6 +21,7 @@ async function epochsAfter(steps: string): Promise<string> {
     const entryTerm = term(store.state.appliedTerm + Number(step.startsWith('T')));
     if (step.includes('w')) store.apply({ kind: 'put', request: put('key', '') });
     if (step.includes('p')) store.apply({ kind: 'member-attributes', request: pb.Member.create({ id: 1n }) });
+    if (step.includes('r')) store.apply({ kind: 'member-attributes', request: pb.Member.create({ id: 1n, name: 'new' }) });
     if (!step.endsWith('!')) store.epochs.record(entryTerm, 7);
     await store.commit(logIndex(store.state.appliedIndex + 1), entryTerm);
     store = new Store(engine);
@@ -44,10 +45,11 @@ test('a store has no epoch that an older version has begun, and none before that
   assert.deepEqual(await epochsAfter('T w w! T w'), '2 4');
 });
 
-test('a member that is published ends the epoch, so that one that was upgraded during it knows the next', async () => {
+test('a member that is published unchanged ends the epoch, so that one that was upgraded during it knows the next', async () => {
   assert.deepEqual(await epochsAfter('T w w p w'), '2 4');
   assert.deepEqual(await epochsAfter('T! w! w p w'), '4');
   assert.deepEqual(await epochsAfter('T wp w'), '2 3');
+  assert.deepEqual(await epochsAfter('T w r w'), '2');
 });
 
 test('one mark stands for the epochs beyond the limit', async () => {

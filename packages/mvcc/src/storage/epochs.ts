@@ -5,7 +5,8 @@
 // is therefore named after its first write's proposer, whose session number is random for each process.
 //
 // Older versions record no epochs, so a member forgets its own if such a version has begun one. It then cannot name the current
-// epoch as its peers do. It therefore publishes its attributes again, which ends that epoch on every member.
+// epoch as its peers do. It therefore publishes its unchanged attributes again, which ends that epoch on every member. It waits
+// with that until all members record epochs, because one that missed the end would keep a wrong record.
 import { type Term, VarintReader, utf8, varints } from '@distrokv/base';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
