@@ -2,15 +2,18 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';
+import { createClient } from '@distrokv/client';
 import { createChannel } from '@distrokv/grpc';
 import { type Store, connect } from '@distrokv/kv';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { READY, TestCluster, distrokv } from '../support/cluster.ts';
 import { releasedProgram } from '../support/released.ts';
+import { findLeader } from '../support/verify.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const PATIENT = { connectTimeout: '60s', requestTimeout: '60s' } as const;
 const WATCHED_MEMBER = 2;
+const RELEASE_WITHOUT_EPOCHS = '413736d0';
 
 /** Kills all members, and starts all but the watched one, so that its watch cannot resume before the writes. */
 async function restartOthers(cluster: TestCluster, whileDown: (directory: string) => void, ...keys: string[]): Promise<void> {
@@ -62,9 +65,27 @@ test('a watch continues after a restart of all members, and fails with compacted
   await assert.rejects(nextKey(), { code: 'compacted' });
 });
 
+test('an upgraded member ends no epoch while an older one would miss that', async (t) => {
+  const released = releasedProgram(RELEASE_WITHOUT_EPOCHS);
+  if ('missing' in released) return t.skip(released.missing);
+  await using cluster = await TestCluster.start(3, [], 0, released.program);
+  const client = createClient({ endpoints: cluster.endpoints });
+  t.after(() => client.close());
+  const leader = await findLeader(cluster.endpoints);
+  const follower = (leader + 1) % 3;
+  const termOfWrite = async () => (await client.put('key', '')).header?.raftTerm;
+  const before = await termOfWrite();
+  await cluster.kill(follower, 'SIGTERM');
+  cluster.program = distrokv;
+  await cluster.startAll();
+  await using kv = await connect(cluster.endpoint(follower), PATIENT);
+  for (const key of ['first', 'second']) await kv.set(key, '');
+  // On a slow machine, an election may begin an epoch.
+  assert.ok(!(await hasEpoch(cluster.endpoint(follower))) || (await termOfWrite()) !== before);
+});
+
 test('a member that was upgraded during a term notices copies that elect that term again', async (t) => {
-  // The last release that records no epochs.
-  const released = releasedProgram('413736d0');
+  const released = releasedProgram(RELEASE_WITHOUT_EPOCHS);
   if ('missing' in released) return t.skip(released.missing);
   await using cluster = await TestCluster.start(3, [], 0, released.program);
   cluster.program = distrokv;

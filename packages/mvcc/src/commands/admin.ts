@@ -111,6 +111,7 @@ export const adminCommands: {
     apply: ({ cluster, epochs }, member) => {
       const { sum } = cluster;
       cluster.setAttributes(member);
+      // A member that changes nothing asks for a new epoch (storage/epochs.ts).
       if (cluster.sum === sum) epochs.endWithEntry();
       return undefined;
     },

@@ -10,8 +10,9 @@ import { MAX_EPOCHS } from './epochs.ts';
 import { openStoreEngine } from './open-engine.ts';
 
 /**
- * Each step is an entry, after which the store is loaded again: `T` begins a term, `w` writes, `p` publishes the member unchanged, `r` renames it, and `-` changes no key. With
- * `!`, an older version applies it. Returns the first revisions of the epochs.
+ * Each step is an entry, after which the store is loaded again: `T` begins a term, `w` writes, `p` publishes the member
+ * unchanged, `r` renames it, and `-` changes no key. With `!`, an older version applies it.
+ * Returns the first revisions of the epochs.
  */
 async function epochsAfter(steps: string): Promise<string> {
   const engine = await openStoreEngine({ env: createMemoryEnv({ seed: 1 }), directory: '/db', memtableBytes: 64 << 10 });
