@@ -22,6 +22,7 @@ export class BackupFixture {
   readonly env: MemoryEnv = createMemoryEnv({ seed: 9, time: this.members.time });
   readonly target: BackupPlace = new DirectoryBackupTarget(this.env, '/backup');
   readonly #running = new Map<string, { readonly server: RunningServer; readonly channel: Channel }>();
+  #metadata: Record<string, string> = {};
 
   /** Starts the member `name` as a cluster of its own, and waits for its first base backup. */
   async start(...args: Parameters<BackupFixture['launch']>): Promise<void> {
@@ -76,7 +77,16 @@ export class BackupFixture {
   send<Request, Response>(method: Method<Request, Response, 'unary'>, request: Partial<Request>, name = 'n1'): Promise<Response> {
     const running = this.#running.get(name);
     assert(running !== undefined, `${name} is not running`);
-    return running.channel.unary(method, method.request.create(request));
+    return running.channel.unary(method, method.request.create(request), { metadata: this.#metadata });
+  }
+
+  /** Enables authentication, and sends all later requests as root. */
+  async logInAsRoot(): Promise<void> {
+    const root = { name: 'root', password: 'pw' };
+    await this.waitFor(this.send(pb.Auth.methods.userAdd, root));
+    await this.waitFor(this.send(pb.Auth.methods.userGrantRole, { user: 'root', role: 'root' }));
+    await this.waitFor(this.send(pb.Auth.methods.authEnable, {}));
+    this.#metadata = { token: (await this.waitFor(this.send(pb.Auth.methods.authenticate, root))).token };
   }
 
   async put(key: string, value = '', name = 'n1'): Promise<number> {

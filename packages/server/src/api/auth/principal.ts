@@ -2,6 +2,9 @@
 // failed check throws an ApiError with etcd's message.
 import { ApiError, type Auth, type Caller, type UserPermissions, encodeCaller } from '@distrokv/mvcc';
 
+/** The user and the role that exist whenever authentication is enabled. A member proposes its own administrative commands as this user. */
+export const ROOT = 'root';
+
 export class Principal implements Caller {
   /** The user name, or an empty string if the call has no credentials. */
   readonly name: string;

@@ -14,9 +14,8 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { ServerError } from '../../common/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import { MAX_PASSWORD_BYTES, type Passwords } from './passwords.ts';
-import { Principal } from './principal.ts';
+import { Principal, ROOT } from './principal.ts';
 
-const ROOT = 'root';
 const POLL_MS = 2000;
 const MAX_FILE_BYTES = 4096;
 

@@ -183,6 +183,16 @@ for (const size of [1, 3])
     assert.deepEqual(t.members.errors, []);
   });
 
+for (const size of [1, 3])
+  test(`root purges ${size} members that have both authentication and a backup`, async () => {
+    const t = size === 1 ? new BackupFixture() : await threeMembers();
+    if (size === 1) await t.start();
+    await plant(t);
+    await t.logInAsRoot();
+    await purge(t);
+    for (let i = 1; i <= size; i++) assert.deepEqual(await leftIn(t, `n${i}`), []);
+  });
+
 test('a follower deletes no log that the backup lacks', async () => {
   const t = new BackupFixture();
   const target = { isDown: false };

@@ -10,6 +10,7 @@ import type { peer } from '@distrokv/proto';
 import { type DataFile, dataFilesWhere, dataPath, hasMarker } from '../../common/data-files.ts';
 import { isDirectory, listDirectory } from '../../common/files.ts';
 import type { Until } from '../../data-dir/storage/log-truncator.ts';
+import { Principal, ROOT } from '../auth/principal.ts';
 import type { ServiceContext } from '../handlers/context.ts';
 import type { Compactor } from './compactor.ts';
 
@@ -117,7 +118,8 @@ export class Eraser {
   async #nextIndex(): Promise<number> {
     const { config, replica, store } = this.#context;
     const index = store.state.appliedIndex + 1;
-    if (config.backup !== undefined) await replica.propose({ kind: 'raise-revision', request: { revision: 0, physical: false } });
+    if (config.backup !== undefined)
+      await replica.propose({ kind: 'raise-revision', request: { revision: 0, physical: false } }, new Principal(store.auth, ROOT));
     return index;
   }
 
