@@ -45,8 +45,9 @@ test('a majority agrees on the new revision, keeps the history, and rejects only
     assert.equal((await client.get('k')).header?.revision, next);
     assert.equal(Buffer.from((await client.get('k', { revision: 2 })).kvs[0]?.value ?? []).toString(), 'first');
     await assert.rejects(client.get('k', { revision: 4 }), /compacted/);
-    assert.equal(await firstEventAfter(client, 3), next);
-    await assert.rejects(firstEventAfter(client, 4), { code: 'compacted' });
+    assert.equal(await firstEventAfter(client, 2), 3);
+    assert.equal(await firstEventAfter(client, next - 1), next);
+    for (const lost of [4, 5]) await assert.rejects(firstEventAfter(client, lost - 1), { code: 'compacted' });
   }
 });
 

@@ -39,16 +39,17 @@ test('only the skipped revisions are unreadable', async () => {
   assert.equal(runSteps(t.store.reads.hash(0)).hashRevision, SECOND + 1);
 });
 
-test('a watch resumes after any revision that the store has had, and is told to start over after any other', async () => {
+test('a watch starts at any revision that the store has had, and is told to start over at any other', async () => {
   const t = await restoredTwice();
   const events = ['3 put k=b (a)', `${FIRST + 1} put k=c (b)`, `${SECOND + 1} put k=d (c)`];
   const expected = [
     [3, events],
-    [4, events.slice(1)],
+    [4, FIRST],
     [5, FIRST],
     [FIRST - 1, FIRST],
     [FIRST, events.slice(1)],
-    [FIRST + 2, events.slice(2)],
+    [FIRST + 1, events.slice(1)],
+    [FIRST + 2, SECOND],
     [FIRST + 3, SECOND],
   ] as const;
   const sinks = watchFrom(

@@ -311,9 +311,10 @@ export class WatchHub {
   /** Returns the oldest revision that the watcher may read. */
   #compactRevisionOf(watcher: Watcher): number {
     const compactRevision = this.#deferred.compactRevisionOf(watcher) ?? this.#options.compactRevision();
-    // A watcher stands for a client that has seen the revision before `next`. If that was skipped, another cluster made it.
-    const resumedAt = this.#options.skipped.resumedAt(watcher.next - 1);
-    return resumedAt >= watcher.next ? Math.max(compactRevision, resumedAt) : compactRevision;
+    // A client may have seen the revision at which it starts, or only the one before. If that was skipped, another cluster made it.
+    const seen = watcher.next === watcher.startRevision ? watcher.next : watcher.next - 1;
+    const resumedAt = this.#options.skipped.resumedAt(seen);
+    return resumedAt > seen ? Math.max(compactRevision, resumedAt) : compactRevision;
   }
 
   /** Returns a function that builds the event for a change on first use, so that all groups share it. */
