@@ -117,11 +117,8 @@ test('a running cluster requires the secret once all members have it and none ho
   const held = { ...withSecret, holdsFeatureLevel: true };
   await cluster.restart('a', withSecret);
   await cluster.restart('b', withSecret);
-  cluster.setSecret('c', 'the secret of another cluster');
-  await cluster.restart('c', withSecret);
   assert.equal(cluster.requiresSecret, false);
   for (const name of NAMES) await cluster.restart(name, held);
-  cluster.setSecret('c', SECRET);
   await cluster.members.time.advance(3000);
   assert.equal(cluster.requiresSecret, false);
 
@@ -132,6 +129,27 @@ test('a running cluster requires the secret once all members have it and none ho
   assert.equal(await cluster.members.waitFor(ending), 'unauthenticated');
   assert.equal(cluster.requiresSecret, true);
   channel.close();
+});
+
+test('members with different secrets form no cluster until they get the same one', async () => {
+  const cluster = new Cluster();
+  for (const name of NAMES) cluster.setSecret(name, `the secret that ${name} has generated`);
+  let readyCount = 0;
+  const launches = Promise.all(NAMES.map((name) => cluster.launch(name, withSecret).then(() => readyCount++)));
+  await cluster.members.time.advance(10_000);
+  assert.equal(readyCount, 0);
+  for (const name of NAMES) cluster.setSecret(name, SECRET);
+  await cluster.members.waitFor(launches);
+  await cluster.members.time.advance(5000);
+  assert.equal(cluster.requiresSecret, true);
+});
+
+test('a member with a different secret cannot join while the secret is still optional', async () => {
+  const held = { ...withSecret, holdsFeatureLevel: true };
+  const cluster = await Cluster.begin(held);
+  await cluster.loseDisk('c');
+  cluster.setSecret('c', 'the secret of another cluster');
+  await assert.rejects(cluster.members.waitFor(cluster.launch('c', { ...held, ...REJOIN })), /a different peer secret/);
 });
 
 test('the secret is rotated without a restart', async () => {

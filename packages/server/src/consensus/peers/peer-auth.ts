@@ -6,6 +6,7 @@
 //
 // Members that have no secret yet, and those of the last release, cannot prove anything. The proof is therefore optional until the
 // leader has seen it from every member, and has recorded that in the store (`api/tasks/peer-secret-requirement.ts`).
+// A wrong proof is never tolerated: members with different secrets would otherwise run for good with an open port.
 import type { Env } from '@distrokv/env';
 import {
   type CallConnection,
@@ -25,6 +26,7 @@ import { targetsOf } from './address.ts';
 /** A ping reveals only the time, and a survey carries its own proof. */
 const OPEN_METHODS: ReadonlySet<string> = new Set<keyof typeof pb.Peer.methods>(['ping', 'survey']);
 const NOT_PROVEN = 'this cluster requires the peer secret: give every member the same --peer-secret-file';
+const WRONG_SECRET = 'the process there has a different peer secret: copy one --peer-secret-file to every member';
 
 export class PeerAuth {
   readonly #env: Env;
@@ -51,7 +53,8 @@ export class PeerAuth {
 
   /**
    * Call it first on a new channel to `target`, at which the caller expects the member `expected`. Returns whether both
-   * sides have proved that they have the secret. Rejects with GrpcError if they have not, and must.
+   * sides have proved that they have the secret. Rejects with GrpcError if they have not and must, or if their
+   * secrets differ.
    */
   async introduce(channel: Channel, target: string, expected?: bigint, within?: CallOptions): Promise<boolean> {
     const options = within ?? { timeoutMs: peerTimeoutMs('join', this.#config.electionMs) };
@@ -70,13 +73,17 @@ export class PeerAuth {
       const first = await responses.next();
       if (first.done === true) return false;
       const responder = first.value;
+      if (!this.#secret.verify(responder.mac, contextOf('responder', responder), nonce, responder.nonce))
+        throw new GrpcError('unauthenticated', WRONG_SECRET);
       // The member's successor at the same URL can tell the caller that it is outdated.
       const isIntended = (expected ?? responder.memberId) === responder.memberId || targetsOf(responder.peerUrls).includes(target);
-      if (!isIntended || !this.#secret.verify(responder.mac, contextOf('responder', responder), nonce, responder.nonce)) return false;
+      if (!isIntended) return false;
       stream.send(pb.Proof.create({ mac: this.#secret.sign(contextOf('caller', responder), nonce, responder.nonce) }));
       return (await responses.next()).done === true;
     } catch (error) {
-      if (error instanceof GrpcError && (error.code === 'unimplemented' || error.code === 'unauthenticated')) return false;
+      const code = error instanceof GrpcError ? error.code : undefined;
+      // Certificates leave the secret nothing to protect.
+      if (code === 'unimplemented' || (code === 'unauthenticated' && this.#isPortProtected)) return false;
       throw error;
     } finally {
       stream.cancel();
