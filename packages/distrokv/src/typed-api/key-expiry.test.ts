@@ -301,8 +301,11 @@ slowTest('a mass expiry delays only the calls that could observe its keys', asyn
       channel.unary(method, method.request.create(request));
     const { range, deleteRange, txn } = pb.KV.methods;
     const prefixed = (name: string) => ({ key: utf8(`${name}/`), rangeEnd: utf8(`${name}0`) });
-    const staleCount = async (name: string): Promise<number> =>
-      (await call(range, { ...prefixed(name), countOnly: true, serializable: true })).count;
+    /** A read that names its revision waits for no deletion. */
+    const staleCount = async (name: string): Promise<number> => {
+      const { header } = await call(range, { key: utf8('none') });
+      return (await call(range, { ...prefixed(name), countOnly: true, revision: header?.revision ?? 0 })).count;
+    };
     const list: pb.RequestOp = { request: { case: 'requestRange', value: pb.RangeRequest.create(prefixed('txn')) } };
     const nested: pb.RequestOp = { request: { case: 'requestTxn', value: pb.TxnRequest.create({ success: [list] }) } };
     /** Each has keys under its name, which sort after those of the mass expiry, and resolves to how many it has seen. */

@@ -23,7 +23,7 @@ export function chainOf(context: ServiceContext): Chain {
   const { admission = new AdmissionController(context) } = context as Partial<ServiceContext>;
   return new Chain(
     { ...context, admission, redirector: new Redirector(context) },
-    { mayLackKeys: false, isBehind: () => false, catchUp: () => Promise.resolve() },
+    { mayLackKeys: false, isBehind: () => false, catchUp: () => Promise.resolve(), catchUpIfOverdue: () => Promise.resolve() },
   );
 }
 

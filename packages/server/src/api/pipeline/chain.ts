@@ -61,11 +61,13 @@ interface Endpoint extends Policy<unknown, unknown> {
   readonly isUnary: boolean;
 }
 
+type Expiry = Pick<ExpiryTask, 'catchUp' | 'catchUpIfOverdue' | 'isBehind' | 'mayLackKeys'>;
+
 export class Chain {
   readonly #context: ServiceContext;
-  readonly #expiry: Pick<ExpiryTask, 'catchUp' | 'isBehind' | 'mayLackKeys'>;
+  readonly #expiry: Expiry;
 
-  constructor(context: ServiceContext, expiry: Pick<ExpiryTask, 'catchUp' | 'isBehind' | 'mayLackKeys'>) {
+  constructor(context: ServiceContext, expiry: Expiry) {
     this.#context = context;
     this.#expiry = expiry;
   }
@@ -150,9 +152,12 @@ export class Chain {
         result = endpoint.handler(request, call, principal);
       else {
         request = owned(request);
-        result = replica
-          .linearize(waitsOutOutage(call))
-          .then(() => this.#afterReadBarrier(endpoint, request, call), endpoint.isInternal ? undefined : this.#onBarrierFailure);
+        if (barrier === 'none' && valueOf(endpoint.dependsOn, request) === 'member')
+          result = this.#afterExpiry('catchUpIfOverdue', endpoint, request, call, principal);
+        else
+          result = replica
+            .linearize(waitsOutOutage(call))
+            .then(() => this.#afterReadBarrier(endpoint, request, call), endpoint.isInternal ? undefined : this.#onBarrierFailure);
       }
     } catch (error) {
       request = owned(request);
@@ -222,11 +227,20 @@ export class Chain {
 
   /** Expired keys are looked for only now, because the barrier may have brought keys that this member did not know. */
   #afterReadBarrier(endpoint: Endpoint, request: unknown, call: ServerCall): unknown {
+    return this.#afterExpiry('catchUp', endpoint, request, call, authorize(this.#context, endpoint, request, call));
+  }
+
+  #afterExpiry(
+    wait: 'catchUp' | 'catchUpIfOverdue',
+    endpoint: Endpoint,
+    request: unknown,
+    call: ServerCall,
+    principal: Principal | undefined,
+  ): unknown {
     const context = this.#context;
-    const principal = authorize(context, endpoint, request, call);
     if (endpoint.expiry === 'none' || !this.#mightSeeExpired(endpoint, request)) return endpoint.handler(request, call, principal);
     return this.#expiry
-      .catchUp(endpoint.expiry(request, principal), call, context.admission.flowOf(call))
+      [wait](endpoint.expiry(request, principal), call, context.admission.flowOf(call))
       .then(
         () => endpoint.handler(request, call, authorize(context, endpoint, request, call)),
         endpoint.isInternal ? undefined : this.#onBarrierFailure,

@@ -1,7 +1,7 @@
-// The values of the method table's `expiry` column: the keys whose existence a request can observe. A serializable read
-// may be stale, and a past revision never changes, so neither waits for a deletion.
+// The values of the method table's `expiry` column: the keys whose existence a request can observe. A past revision never
+// changes, so a read of one waits for no deletion.
 import { EMPTY, prefixEnd } from '@distrokv/base';
-import { type KeyRange, isSerializableTxn, keyRange, rangesOfTxn, rangesOfWrite } from '@distrokv/mvcc';
+import { type KeyRange, keyRange, rangesOfTxn, rangesOfWrite } from '@distrokv/mvcc';
 import type { browse, etcdserverpb as pb, keyspb } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
 
@@ -13,20 +13,18 @@ export const byKeys = ({ keys }: { readonly keys: readonly Uint8Array[] }): KeyR
 
 export const byDelete = ({ key, rangeEnd }: pb.DeleteRangeRequest): KeyRange[] => [keyRange(key, rangeEnd)];
 
-export function byRange({ key, rangeEnd, serializable, revision }: pb.RangeRequest): KeyRange[] {
-  return serializable || revision > 0 ? [] : [keyRange(key, rangeEnd)];
+export function byRange({ key, rangeEnd, revision }: pb.RangeRequest): KeyRange[] {
+  return revision > 0 ? [] : [keyRange(key, rangeEnd)];
 }
 
 /** A caller observes only the part of the prefix that it may read. */
-export function byPrefix({ prefix, serializable, revision }: browse.CountRequest, principal: Principal | undefined): KeyRange[] {
-  if (serializable || revision > 0) return [];
+export function byPrefix({ prefix, revision }: browse.CountRequest, principal: Principal | undefined): KeyRange[] {
+  if (revision > 0) return [];
   const requested = { from: prefix, to: prefixEnd(prefix) };
   return (principal?.rights.readable(requested) ?? [requested]).map(({ from, to }) => ({ single: false, from, to }));
 }
 
-export function byTxn(txn: pb.TxnRequest): KeyRange[] {
-  return isSerializableTxn(txn) ? [] : rangesOfTxn(txn);
-}
+export const byTxn = (txn: pb.TxnRequest): KeyRange[] => rangesOfTxn(txn);
 
 export const byWrite: (request: keyspb.WriteRequest) => KeyRange[] = rangesOfWrite;
 

@@ -8,6 +8,8 @@
 // A follower's sweep only checks that the leader has kept up, and deletes nothing unless its own requests wait for a key. It
 // trusts neither its own clock nor its own state for that: it reads the leader's clock, and passes the read barrier.
 //
+// A new leader may still be applying the log, as after a crash. Its sweeps prove nothing until it has reached its own term.
+//
 // Invariant: as long as the due keys fit in one batch, none is deleted before a key with an earlier deadline on its clock.
 //
 // One client's mass expiry must not delay the others. One small batch is in the log at a time, so writes pass between
@@ -138,7 +140,12 @@ export class ExpiryTask {
   /** Whether this member may lag so far that keys have expired which it does not know yet, and which `isBehind` would miss. */
   get mayLackKeys(): boolean {
     const { env, store } = this.#context;
-    return store.expiries.size > 0 && !isLeading(this.#context) && env.clock.monotonicMs() - this.#currentAtMs > MAX_SWEEP_AGE_MS;
+    return store.expiries.size > 0 && !this.#leadsWithAllKeys && env.clock.monotonicMs() - this.#currentAtMs > MAX_SWEEP_AGE_MS;
+  }
+
+  get #leadsWithAllKeys(): boolean {
+    const { replica, store } = this.#context;
+    return isLeading(this.#context) && store.state.appliedTerm === replica.term;
   }
 
   /** Returns whether a request might see an overdue key in `ranges`, or in the whole store. */
@@ -164,6 +171,27 @@ export class ExpiryTask {
     this.#waitingRequests++;
     const catchingUp = schedulerOf(this.#context.env).runAsync(runWhile(isNeeded, steps), caller, () => flow);
     return catchingUp.finally(() => this.#waitingRequests--);
+  }
+
+  /**
+   * Like `catchUp`, for a serializable read, which has passed no barrier. It needs the cluster only if `ranges` have a key
+   * that is overdue by this member's own clocks.
+   */
+  async catchUpIfOverdue(ranges: readonly KeyRange[], caller: Cancellable, flow: string): Promise<void> {
+    const { env, replica } = this.#context;
+    if (!(await schedulerOf(env).runAsync(this.#hasOverdue(ranges), caller, () => flow))) return;
+    await replica.linearize().catch(() => {
+      throw new NotReady('the read would see expired keys, which only a quorum can delete; read other keys, or name a revision');
+    });
+    await this.catchUp(ranges, caller, flow);
+  }
+
+  *#hasOverdue(ranges: readonly KeyRange[]): Steps<boolean> {
+    for (const range of ranges) {
+      if ((yield* this.#context.store.expiries.dueIn(range, this.now, 1)).keys.length > 0) return true;
+      yield;
+    }
+    return false;
   }
 
   *#deleteOverdue(ranges: readonly KeyRange[], flow: string): Steps<void> {
@@ -282,6 +310,7 @@ export class ExpiryTask {
       },
       batch: async () => {
         const [instant, isLeader] = [this.#instant, isLeading(this.#context)];
+        const mayProve = !isLeader || this.#leadsWithAllKeys;
         const { keys: due, isComplete } = isLeader ? await dueOnLeader() : { keys: [], isComplete: await this.#hasLeaderKeptUp() };
         const wanted = this.#takeWanted();
         const requested = wanted.flatMap((one) => one.keys);
@@ -291,8 +320,9 @@ export class ExpiryTask {
         const keys = withoutRepeats(earlier, awaited);
         if (keys.length > 0) await replica.propose({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys } });
         for (const one of wanted) one.isDeleted = true;
-        if (isComplete) this.#swept = instant;
-        else if (!isLeader && keys.length === 0) await env.timers.sleep(MAX_REST_MS);
+        if (isComplete) {
+          if (mayProve) this.#swept = instant;
+        } else if (!isLeader && keys.length === 0) await env.timers.sleep(MAX_REST_MS);
         else if (!replica.isCurrent && this.#waitingRequests === 0)
           await env.timers.sleep(Math.min(MAX_REST_MS, env.clock.monotonicMs() - instant.monotonicMs));
         return isComplete;
