@@ -13,6 +13,11 @@ export interface HttpRequest {
   readonly isSecure?: boolean;
   /** Aborts if the client disconnects before it has received the response. */
   readonly signal: AbortSignal;
+  /**
+   * For a request that can wait indefinitely: takes it as a disconnection if the client closes its sending side. TCP does not tell a
+   * client that has left from one that still reads, so any other request is answered. HTTP/2 does not need this.
+   */
+  abortOnHalfClose?(): void;
   /** Reads the whole body. Rejects with RangeError if it exceeds `maxBytes`. */
   body(maxBytes: number): Promise<Uint8Array>;
   /**

@@ -37,11 +37,13 @@ export function pprofHandler(context: ServiceContext): HttpHandler {
   };
 }
 
-async function profileOf({ env }: ServiceContext, { path, query, signal }: HttpRequest): Promise<HttpResponse> {
+async function profileOf({ env }: ServiceContext, request: HttpRequest): Promise<HttpResponse> {
+  const { path, query, signal } = request;
   const found = kinds.get(path.slice(PATH.length));
   if (found === undefined || env.profile === undefined) return text(404, `unknown profile; available profiles:\n${index}`);
   const seconds = Number(query.get('seconds') ?? DEFAULT_SECONDS);
   if (!(seconds > 0 && seconds <= MAX_SECONDS)) return text(400, `seconds must be greater than 0 and at most ${MAX_SECONDS}`);
+  request.abortOnHalfClose?.();
   try {
     const headers = { 'content-type': 'application/json', 'content-disposition': `attachment; filename="${found.file}"` };
     return { status: 200, headers, body: await env.profile(found.kind, 1000 * seconds, signal) };

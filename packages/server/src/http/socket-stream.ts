@@ -4,6 +4,8 @@ import type { Socket, SocketEvents, Timer, Timers } from '@distrokv/env';
 
 /** After the server has ended its side, a client has this long to read the rest and close its own. */
 const LINGER_MS = 60_000;
+/** The socket is not read while this many pipelined requests wait for their turn. */
+const MAX_QUEUED_REQUESTS = 32;
 
 export class SocketStream extends Duplex implements SocketEvents {
   /** node:http exposes this field and `encrypted` to handlers through `request.socket`. */
@@ -15,10 +17,12 @@ export class SocketStream extends Duplex implements SocketEvents {
   #linger: Timer | undefined;
   #onDrain: (() => void) | undefined;
   #closed = false;
+  #queuedRequests = 0;
 
   /** Takes ownership of the socket. `received` holds the bytes that were already read from it. */
   constructor(socket: Socket, received: Uint8Array, timers: Timers) {
-    super({ allowHalfOpen: true });
+    // Destroying the stream as soon as both sides have ended would drop the bytes that the socket has yet to send.
+    super({ allowHalfOpen: true, autoDestroy: false });
     this.#socket = socket;
     this.#timers = timers;
     this.remoteAddress = socket.remote;
@@ -35,6 +39,19 @@ export class SocketStream extends Duplex implements SocketEvents {
     this.#timeout?.cancel();
     this.#timeout = ms > 0 && !this.destroyed ? this.#timers.after(ms, () => this.emit('timeout')) : undefined;
     return this;
+  }
+
+  get hasQueuedRequests(): boolean {
+    return this.#queuedRequests > 0;
+  }
+
+  /** Counts a request that waits for those before it. node:http itself would parse any number of them. */
+  enqueueRequest(): void {
+    if (++this.#queuedRequests === MAX_QUEUED_REQUESTS) this.#socket.pause();
+  }
+
+  dequeueRequest(): void {
+    if (this.#queuedRequests-- === MAX_QUEUED_REQUESTS) this.#socket.resume();
   }
 
   onData(bytes: Uint8Array): void {
@@ -57,7 +74,7 @@ export class SocketStream extends Duplex implements SocketEvents {
   }
 
   override _read(): void {
-    this.#socket.resume();
+    if (this.#queuedRequests < MAX_QUEUED_REQUESTS) this.#socket.resume();
   }
 
   override _write(bytes: Buffer, _encoding: string, done: () => void): void {

@@ -115,6 +115,7 @@ export class Dashboard {
     const tracked = auth.revocations.track(credentialsOf(request), { check, onRevoked: () => body.end() });
     const body = this.#broadcaster.subscribe([history], () => tracked[Symbol.dispose]());
     request.signal.addEventListener('abort', () => body.end());
+    request.abortOnHalfClose?.();
     return { status: 200, headers: { 'content-type': 'application/x-ndjson', 'cache-control': 'no-store' }, body };
   }
 

@@ -5,3 +5,6 @@ import { policies } from '../../api/pipeline/methods.ts';
 export const routes: ReadonlyMap<string, string> = new Map(
   [...policies].flatMap(([path, policy]) => policy.routes.map((route) => [`/v3/${route}`, path])),
 );
+
+/** The gRPC paths of the calls that can last indefinitely, such as the wait for a lock. */
+export const longCalls: ReadonlySet<string> = new Set([...policies].flatMap(([path, { throughout }]) => (throughout ? [path] : [])));
