@@ -21,9 +21,10 @@ export abstract class CodedError<Code extends string> extends Error {
 
   constructor(code: Code, message: string, options: CodedErrorOptions = {}) {
     const limit = errorConstructor.stackTraceLimit;
-    if (options.isAnswer === true && limit !== undefined) errorConstructor.stackTraceLimit = 0;
+    // Under `--frozen-intrinsics`, an assignment would throw.
+    const omitsStack = options.isAnswer === true && limit !== undefined && Reflect.set(Error, 'stackTraceLimit', 0);
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
-    if (options.isAnswer === true && limit !== undefined) errorConstructor.stackTraceLimit = limit;
+    if (omitsStack) errorConstructor.stackTraceLimit = limit;
     this.code = code;
     this.name = new.target.name;
   }
