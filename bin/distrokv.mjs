@@ -4,6 +4,9 @@
 if (parseInt(process.versions.node) < 26) {
   process.stderr.write(`Error: distrokv needs Node 26 or later, and this is Node ${process.versions.node}\n`);
   process.exitCode = 1;
+} else if (process.argv[2] === 'server' && process.permission !== undefined) {
+  process.stderr.write("Error: a member cannot run under Node's permission model, which disables fsync: remove --permission\n");
+  process.exitCode = 1;
 } else {
   if (process.argv[2] === 'server') {
     const { reexecWithFlags } = await import('../dist/runtime-flags.js').catch(explainMissingBuild);

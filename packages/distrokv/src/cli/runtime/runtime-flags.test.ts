@@ -1,9 +1,10 @@
 // Tests the selection of V8 startup flags, and the re-exec that applies them.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
 import { SERVER_FLAGS, SMALL_SERVER_FLAGS, execve, flagsFor, missingFlags } from './runtime-flags.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 import { slowTest } from '../../test-support/tier.ts';
@@ -88,4 +89,35 @@ test('on Windows, where process.execve throws, the server continues without re-e
     (await import(${JSON.stringify(new URL('./runtime-flags.js', import.meta.url).href)})).reexecWithFlags();
     console.log('continues');`;
   assert.deepEqual(run(code, []), { output: 'continues\n', errors: '' });
+});
+
+test('a descriptor that a flag, a variable or the config file names stays open', { skip: execve === undefined && 'needs execve' }, (t) => {
+  const file = join(temporaryDirectory(t), 'member.yml');
+  writeFileSync(file, 'key-file: /dev/fd/3');
+  const code = `
+    (await import(${JSON.stringify(new URL('./runtime-flags.js', import.meta.url).href)})).reexecWithFlags();
+    console.log((await import('node:fs')).readFileSync(3, 'utf8'));`;
+  const settings = [
+    [['--config-file', '/dev/fd/3'], {}],
+    [['--key-file=/proc/self/fd/3'], {}],
+    [['--config-file', file], {}],
+    [[], { ETCD_KEY_FILE: '/dev/fd/3' }],
+  ] as const;
+  for (const [args, env] of settings) {
+    const descriptor = openSync(file, 'r');
+    const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', code, 'server', ...args], {
+      encoding: 'utf8',
+      env: { ...process.env, ...env },
+      stdio: ['ignore', 'pipe', 'ignore', descriptor],
+    });
+    closeSync(descriptor);
+    assert.equal(stdout, 'key-file: /dev/fd/3\n', JSON.stringify([args, env]));
+  }
+});
+
+test("a member refuses Node's permission model, and says why", () => {
+  const program = fileURLToPath(new URL('../../../../../bin/distrokv.mjs', import.meta.url));
+  const { status, stderr } = spawnSync(process.execPath, ['--permission', '--allow-fs-read=*', program, 'server'], { encoding: 'utf8' });
+  assert.equal(status, 1);
+  assert.match(stderr, /^Error: .*disables fsync: remove --permission\n$/);
 });

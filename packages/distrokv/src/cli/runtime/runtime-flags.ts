@@ -66,26 +66,38 @@ export function flagsFor(args: readonly string[], containerBytes: number = 0, en
   return bytes > 0 && bytes < LOW_MEMORY_BYTES ? SMALL_SERVER_FLAGS : SERVER_FLAGS;
 }
 
-/** Finds the setting without loading the parsers of the command line and of YAML, which report any error later. */
-function memoryLimitIn(args: readonly string[], env: NodeJS.ProcessEnv): string | undefined {
-  const setting = (name: string): string | undefined => {
-    const given = args.flatMap((arg, i) =>
-      arg === `--${name}` ? [args[i + 1]] : arg.startsWith(`--${name}=`) ? [arg.slice(name.length + 3)] : [],
-    );
-    const variable = name.toUpperCase().replaceAll('-', '_');
-    return given.at(-1) ?? env[`DISTROKV_${variable}`] ?? env[`ETCD_${variable}`];
-  };
-  const file = setting('config-file');
-  if (file === undefined) return setting('memory-limit');
+/** Finds a setting without loading the parsers of the command line and of YAML, which report any error later. */
+function settingIn(args: readonly string[], env: NodeJS.ProcessEnv, name: string): string | undefined {
+  const given = args.flatMap((arg, i) =>
+    arg === `--${name}` ? [args[i + 1]] : arg.startsWith(`--${name}=`) ? [arg.slice(name.length + 3)] : [],
+  );
+  const variable = name.toUpperCase().replaceAll('-', '_');
+  return given.at(-1) ?? env[`DISTROKV_${variable}`] ?? env[`ETCD_${variable}`];
+}
+
+/** Returns undefined if no config file is named, and an empty text if it cannot be read yet. */
+function configText(args: readonly string[], env: NodeJS.ProcessEnv): string | undefined {
+  const file = settingIn(args, env, 'config-file');
+  if (file === undefined) return undefined;
   const { statSync, readFileSync } = process.getBuiltinModule('node:fs');
   try {
     // A pipe can be read only once.
-    return statSync(file).isFile()
-      ? /^[^#\n]*memory-limit["']?: *["']?([\d.]+(?: ?[a-z]+)?)/im.exec(decodeTextFile(readFileSync(file)))?.[1]
-      : undefined;
+    return statSync(file).isFile() ? decodeTextFile(readFileSync(file)) : '';
   } catch {
-    return undefined;
+    return '';
   }
+}
+
+function memoryLimitIn(args: readonly string[], env: NodeJS.ProcessEnv): string | undefined {
+  const text = configText(args, env);
+  if (text === undefined) return settingIn(args, env, 'memory-limit');
+  return /^[^#\n]*memory-limit["']?: *["']?([\d.]+(?: ?[a-z]+)?)/im.exec(text)?.[1];
+}
+
+/** Whether a setting names an inherited file descriptor, as `/dev/fd/3` and Bash's `<(…)` do. */
+function namesDescriptor(args: readonly string[], env: NodeJS.ProcessEnv): boolean {
+  const settings = [...args, ...Object.values(env), configText(args, env)];
+  return settings.some((text) => /\/(dev|proc\/[^/]+)\/fd\/\d/.test(text ?? ''));
 }
 
 /** Returns the `flags` that the user has not already set in `given`. */
@@ -116,6 +128,8 @@ function reexec(): void {
   const { channel, execPath, execArgv, argv, env } = process;
   // execve would close the IPC channel to the parent.
   if (execve === undefined || (channel !== undefined && channel !== null)) return;
+  // Node marks the descriptors that it inherits as close-on-exec.
+  if (namesDescriptor(argv.slice(2), env)) return;
   const wanted = flagsFor(argv.slice(2), cgroupMemoryLimit(), env);
   const variables = wanted === SMALL_SERVER_FLAGS ? SMALL_SERVER_VARIABLES : SERVER_VARIABLES;
   const flags = missingFlags([...execArgv, ...(env['NODE_OPTIONS'] ?? '').split(/\s+/)], wanted);
