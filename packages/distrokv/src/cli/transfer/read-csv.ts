@@ -2,7 +2,7 @@
 // the header, empty rows, or more columns.
 import { Readable, pipeline } from 'node:stream';
 import { CsvError, parse } from 'csv-parse';
-import { FIELDS, LineError, MAX_ROW_CHARACTERS, type RawRow, rowTooLong } from './row.ts';
+import { FIELDS, LineError, MAX_ROW_CHARACTERS, type RawRow, markdownFence, rowTooLong } from './row.ts';
 
 const DELIMITERS = [',', ';', '\t', '|'];
 /** The dashboard puts an apostrophe before text that a spreadsheet would run as a formula. */
@@ -58,6 +58,8 @@ function findHeader(text: string): Header {
   for (const match of text.matchAll(/([^\r\n]*)(?:\r\n|\r|\n|$)/g)) {
     const [whole, content = ''] = match;
     line++;
+    // It would pass for a title, and the closing fence for a row.
+    if (/^\s*```/.test(content)) throw markdownFence(line);
     for (const delimiter of DELIMITERS) {
       const cells = content.split(delimiter);
       const columns = cells.map(columnOf);

@@ -1,6 +1,6 @@
 // Reads the objects of a JSON Lines file or of a JSON array, however they are indented, without holding the whole file.
 // The scanner only finds where each object ends. `JSON.parse` checks it.
-import { LineError, MAX_ROW_CHARACTERS, type RawRow, rowTooLong } from './row.ts';
+import { LineError, MAX_ROW_CHARACTERS, type RawRow, markdownFence, rowTooLong } from './row.ts';
 
 /** Yields the rows of each chunk, which must be read before the next. Throws LineError. */
 export async function* readJson(chunks: AsyncIterable<string>): AsyncGenerator<Iterable<RawRow>> {
@@ -71,6 +71,8 @@ class ObjectScanner {
   #scanBetweenObjects(character: string): void {
     // Concatenated files can have a byte order mark in the middle, which `\s` matches.
     if (character === (this.#isInArray ? ']' : '[')) this.#isInArray = !this.#isInArray;
+    else if (character === '`') throw markdownFence(this.#line);
+    else if (character === '#' || character === '/') throw new LineError(this.#line, 'JSON does not allow comments: remove this one');
     else if (!/[\s,]/.test(character))
       throw new LineError(this.#line, `expected an object such as {"key":"a","value":"b"}, found ${JSON.stringify(character)}`);
   }
