@@ -23,7 +23,8 @@ export async function runSave(host: Host, globals: Globals, path: string): Promi
       }
     }
     const silence = timers.every(SILENCE_MS, () => {
-      if (receivedBytes === 0) host.stderr.write('still waiting for the member to create the snapshot; its log names a hung disk\n');
+      if (receivedBytes === 0)
+        host.stderr.write('still waiting for the snapshot to be created, which takes longer for a large store or on a busy machine\n');
     });
     await writeSnapshotFile(fs, path, `${path}.part`, chunks()).finally(() => silence.cancel());
   });
