@@ -160,6 +160,20 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
     assert.ok((await copy.entry('expiring')).expires !== undefined);
   });
 
+  test('a mirror that begins at a revision refuses a destination with records or indexes of its own', async () => {
+    const endpoint = remote?.endpoint ?? '';
+    await using target = await connect(endpoint, { requestTimeout: '50s' });
+    const [users, copy] = [usersIn(kv, 'begun/users/'), usersIn(target, 'begun/users/')];
+    await Promise.all([users.migrate(), copy.migrate()]);
+    await copy.set('own', user('same@'));
+    const resume = ['make-mirror', endpoint, '--prefix', 'begun/', `--rev=${await users.set('a', user('same@'))}`];
+    await fails(resume, /--rev continues a copy of the indexed space "begun\/users\/", but .* at "begun\/users\/own"/);
+    await copy.delete('own');
+    await indexed(target.space('begun/users/', json<User>()), { version: 2, indexes: RANKED }).migrate();
+    await fails(resume, /is an indexed space/);
+    assert.equal(await target.get('begun/users/a'), undefined);
+  });
+
   test('a mirror stops at a migration unless the destination has the same records', async () => {
     const endpoint = remote?.endpoint ?? '';
     await using target = await connect(endpoint, { requestTimeout: '50s' });

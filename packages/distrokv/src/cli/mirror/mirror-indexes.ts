@@ -1,9 +1,10 @@
 // Knows the indexed spaces that `make-mirror` copies whole: with their definitions and their entries, which then stay right.
 //
 // That holds only if the destination has no records of its own in the space. A full copy deletes nothing, so those of an
-// earlier run count as its own too. With `--rev`, the user states that the destination is a copy as of that revision.
-import { compareBytes, concatBytes, equalBytes, hex, quote, utf8 } from '@distrokv/base';
+// earlier run count as its own too. With `--rev`, both sides are compared before the first write to the space.
+import { compareBytes, concatBytes, equalBytes, hex, parseJson, quote, utf8 } from '@distrokv/base';
 import { type Client, ClientError, type etcdserverpb as pb, isRefusal } from '@distrokv/client';
+import { isState } from '@distrokv/kv';
 import { definitionKeyOf, isGuarding, nameInDefinitionKey, recordsPrefixOf } from '@distrokv/proto';
 import { CommandError } from '../errors.ts';
 import { pairsWithPrefix } from './mirror-pages.ts';
@@ -15,8 +16,8 @@ interface Side {
 }
 
 export class MirroredIndexes {
-  /** A run either begins with a full copy and then follows the source, or resumes an earlier run. */
-  phase: 'copying' | 'following' | 'resumed' = 'copying';
+  /** A run either begins with a full copy and then follows the source, or resumes an earlier run at a revision. */
+  phase: 'copying' | 'following' | { readonly resumedAt: number } = 'copying';
   readonly #source: Side;
   readonly #target: Side;
   /** Their names at the destination, in hexadecimal. The source may have deleted a space whose changes are still to be copied. */
@@ -47,9 +48,15 @@ export class MirroredIndexes {
    * The definition may add or rebuild an index, so this throws CommandError unless both sides have the same records and entries.
    */
   async noteDefined(name: Uint8Array, revision: number): Promise<void> {
+    await this.#checkIsCopy(name, revision, 'the source has changed the indexes of');
+    this.#known.add(hex(name));
+  }
+
+  /** Throws CommandError unless the changes from `revision` on would make the records and entries of both sides equal. */
+  async #checkIsCopy(name: Uint8Array, revision: number, occasion: string): Promise<void> {
     const records = recordsPrefixOf(name);
     const stop = (why: string, cause?: unknown): CommandError =>
-      new CommandError('failed', `the source has changed the indexes of ${quote(this.#atSource(records))}, but ${why}`, { cause });
+      new CommandError('failed', `${occasion} ${quote(this.#atSource(records))}, but ${why}`, { cause });
     for (const prefix of [records, concatBytes([name, utf8('.index/by/')])]) {
       const key = await this.#firstDifference(prefix, revision).catch((error: unknown) => {
         if (!(error instanceof ClientError && error.status === 'permission-denied')) throw error;
@@ -58,7 +65,6 @@ export class MirroredIndexes {
       const advice = "make its records equal to the source's, and if that takes --invalidate-indexes, run the application's migrate there";
       if (key !== undefined) throw stop(`the destination differs from it at ${quote(key)}: ${advice}`);
     }
-    this.#known.add(hex(name));
   }
 
   /** `name` is that of an indexed space at the destination. */
@@ -66,8 +72,16 @@ export class MirroredIndexes {
     if (this.#known.has(hex(name))) return true;
     // A run that has copied everything has seen every definition, so this one is the destination's own.
     if (this.phase === 'following' || !this.#covers(name)) return false;
-    if ((await this.#source.client.get(definitionKeyOf(this.#atSource(name)), { countOnly: true })).count === 0) return false;
+    const [original] = (await this.#source.client.get(definitionKeyOf(this.#atSource(name)))).kvs;
+    if (original === undefined) return false;
     if (this.phase === 'copying') await this.#checkIsEmpty(name);
+    else {
+      const { resumedAt } = this.phase;
+      const [copy] = (await this.#target.client.get(definitionKeyOf(name))).kvs;
+      // The source's entries would not fill an index that only the destination has.
+      if (original.modRevision < resumedAt && copy && !indexNamesIn(copy.value).isSubsetOf(indexNamesIn(original.value))) return false;
+      await this.#checkIsCopy(name, resumedAt, '--rev continues a copy of the indexed space');
+    }
     this.#known.add(hex(name));
     return true;
   }
@@ -134,4 +148,9 @@ export class MirroredIndexes {
     const { prefix } = this.#target;
     return equalBytes(name.subarray(0, prefix.length), prefix);
   }
+}
+
+function indexNamesIn(definition: Uint8Array): Set<string> {
+  const state = parseJson(definition);
+  return new Set(isState(state) ? state.indexes.map(({ name }) => name) : []);
 }

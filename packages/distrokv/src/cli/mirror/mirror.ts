@@ -66,7 +66,7 @@ export async function runMirror(host: Host, globals: Globals, destination: strin
     // As in etcdctl, starting at revision 1 means a full copy.
     const isResumed = startRevision > 1;
     if (!isResumed) await mirror.copy(latest);
-    indexes.phase = isResumed ? 'resumed' : 'following';
+    indexes.phase = isResumed ? { resumedAt: startRevision } : 'following';
     await mirror.follow(isResumed ? startRevision : latest + 1);
   } catch (error) {
     if (!signal.aborted) throw error;
