@@ -17,7 +17,8 @@ import { isSoak } from '../support/tier.ts';
 
 const load = { writers: 1, restMs: 200 };
 
-const render = (...args: string[]): string => execFileSync('helm', ['template', 'store', chart, ...args], { encoding: 'utf8' });
+const render = (...args: string[]): string =>
+  execFileSync('helm', ['template', 'store', chart, '--set=auth.generate=false', ...args], { encoding: 'utf8' });
 
 function temporaryDirectory(t: TestContext): string {
   const directory = fs.mkdtempSync(path.join(tmpdir(), 'distrokv-chart-'));
@@ -40,6 +41,14 @@ test('invalid values are rejected with a message that names them', { skip: unles
   };
   for (const [setting, message] of Object.entries(cases))
     assert.match(spawnSync('helm', ['template', 'store', chart, `--set=${setting}`], { encoding: 'utf8' }).stderr, message);
+});
+
+test('a rendering without access to the cluster needs a choice of authentication', { skip: unless('helm') }, () => {
+  const renderWith = (...args: string[]) => spawnSync('helm', ['template', 'store', chart, ...args], { encoding: 'utf8' });
+  assert.match(renderWith().stderr, /cannot generate a password.*auth\.secret.*auth\.generate/);
+  assert.match(renderWith('--set=auth.secret=own').stdout, /root-password-file/);
+  for (const choice of ['tls.clientSecret=own', 'tls.certManager.client=true', 'auth.generate=false'])
+    assert.equal(renderWith(`--set=${choice}`).stderr, '', choice);
 });
 
 test('the audit log is off by default, and is kept on the volume of each member', { skip: unless('helm') }, () => {

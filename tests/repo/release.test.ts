@@ -61,7 +61,10 @@ test('the files of a release have its version, and their checksums match', { ski
   const { writeArtifacts } = await load<{ writeArtifacts: (root: string, directory: string) => Promise<string[]> }>('artifacts.mjs');
   const names = await writeArtifacts(repository, directory);
   assert.equal(output(directory, 'sha256sum', '--check', 'SHA256SUMS').match(/: OK$/gm)?.length, names.length - 1);
-  assert.match(output(directory, 'helm', 'template', `distrokv-chart-${version}.tgz`), new RegExp(`distrokv:${version}`));
+  assert.match(
+    output(directory, 'helm', 'template', '--set=auth.secret=own', `distrokv-chart-${version}.tgz`),
+    new RegExp(`distrokv:${version}`),
+  );
   output(directory, 'tar', '-xzf', `distrokv-${version}.tgz`);
   assert.match(output(directory, process.execPath, 'package/bin/distrokv.mjs', 'version'), new RegExp(version));
   assert.match(fs.readFileSync(path.join(directory, 'THIRD-PARTY.txt'), 'utf8'), /^== commander /m);

@@ -62,7 +62,8 @@ auth:
   # An existing Secret whose entry `password` is the password of root. If set, authentication is enabled.
   secret: ''
   # Whether a new release that has neither that Secret nor TLS on the client port gets a generated password, in the
-  # Secret NAME-generated-auth. If false, every pod can use such a release. It has no effect under `helm template`.
+  # Secret NAME-generated-auth. If false, every pod can use such a release. `helm template` cannot generate
+  # a password, so it fails unless you set that Secret, enable TLS on the client port, or set this to false.
   generate: true
 
 auditLog:

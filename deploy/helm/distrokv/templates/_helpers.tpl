@@ -21,14 +21,19 @@ app.kubernetes.io/instance: {{ include "distrokv.name" . }}
 {{/* The Secret with the password of root. The result is empty if the chart does not enable authentication. */}}
 {{- define "distrokv.auth-secret" }}{{ (.Values.auth).secret | default (include "distrokv.generated-auth" .) }}{{ end }}
 
+{{/* Not empty if the values neither provide a password nor decline a generated one. */}}
+{{- define "distrokv.wants-password" }}
+{{- $hasOwn := or (.Values.auth).secret (regexMatch "(?i)root[-_]password[-_]file" (toJson (list .Values.args .Values.extraEnv))) }}
+{{- if and (dig "generate" true (.Values.auth | default dict)) (not $hasOwn) }}true{{ end }}
+{{- end }}
+
 {{/*
 The name of the Secret that the chart generates, if any. A release gets one if it is new and nothing else protects its
-client port, and then keeps it. Under `helm template`, `lookup` returns nothing, so no release is known to be new.
+client port, and then keeps it. Under `helm template`, `lookup` returns nothing, and checks.yaml asks for a choice.
 */}}
 {{- define "distrokv.generated-auth" }}
 {{- $name := include "distrokv.name" . }}
-{{- $hasOwn := or (.Values.auth).secret (regexMatch "(?i)root[-_]password[-_]file" (toJson (list .Values.args .Values.extraEnv))) }}
-{{- if and (dig "generate" true (.Values.auth | default dict)) (not $hasOwn) (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}
+{{- if and (include "distrokv.wants-password" .) (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}
 {{- $exists := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- range $i := until (int .Values.members) }}
 {{- $exists = or $exists (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name $i)) }}

@@ -88,3 +88,8 @@ release. `lookup` finds nothing under `helm template`, so its checks apply only 
 {{- fail (printf "fullnameOverride cannot change in an existing release, because the name identifies the volumes: set it to %s" .metadata.name) }}
 {{- end }}
 {{- end }}
+
+{{- $isRendered := not (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}
+{{- if and $isRendered (include "distrokv.wants-password" .) (not (include "distrokv.client-tls" .)) }}
+{{- fail "the chart cannot generate a password without access to the cluster, as under `helm template` or Argo CD: set auth.secret, enable TLS on the client port, or set auth.generate to false to let every pod use the store" }}
+{{- end }}
