@@ -17,22 +17,28 @@ jobs:
       options: --privileged --init
     timeout-minutes: 350
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           # The upgrade tests build earlier releases.
           fetch-depth: 0
-      - uses: actions/setup-go@v6
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v7
         with:
           go-version-file: .ci/etcd/go.mod
           cache: false
-      - uses: astral-sh/setup-uv@v7
+      - uses: astral-sh/setup-uv@v10.3.2
       - run: uv python install "$(cat bench/clients/python/.python-version)" && uv python dir --bin >> "$GITHUB_PATH"
-      - uses: actions-rust-lang/setup-rust-toolchain@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v2
         with:
           toolchain: '1.100'
           cache: false
-      - run: apt-get update && apt-get install -y --no-install-recommends maven
-      - uses: actions/setup-java@v5
+      # Debian's Maven is older than 3.10.
+      - run: |
+          curl -fsS "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$MAVEN/apache-maven-$MAVEN-bin.tar.gz" | tar -xzC /opt
+          echo "/opt/apache-maven-$MAVEN/bin" >> "$GITHUB_PATH"
+        env:
+          MAVEN: 3.10.3
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: 25
