@@ -165,6 +165,23 @@ test('count agrees with list, also while entries outlive their records', async (
   await assert.rejects(indexed(plain, { version: 2, indexes: { new: INDEXES.tag } }).by.new.count(), { kind: 'incomplete' });
 });
 
+test('a purge deletes the entries that have outlived their records, and no others', async (t) => {
+  const { kv, users, until, count } = await setUpUsers(t);
+  // These have more entries than the server reads at once.
+  for (const i of numbers(20)) await users.set(`gone${i}`, user(`gone${i}@`, { tags: numbers(59).map(String) }), { ttl: '5s' });
+  for (const id of ['reused', 'updated']) await users.set(id, user(id), { ttl: '5s' });
+  await users.update('updated', () => user('changed'));
+  await users.set('alive', user('alive'), { ttl: '20s' });
+  await kv.set('plain.index/by/key', 'id', { ttl: '20s' });
+  await until(async () => (await users.count()) === 1);
+  await users.set('reused', user('heir'));
+  assert.equal(await count('users.index/by/'), 1204);
+  const purge = track(kv.purge());
+  await until(async () => (await kv.get('users/alive', { at: 1 }).catch(() => 'compacted')) === 'compacted');
+  assert.deepEqual([await count('users.index/by/'), await ids(users.by.email.list()), await count('plain')], [2, 'alivereused', 1]);
+  await until(() => purge.state === 'resolved');
+});
+
 test('clear by an index deletes more records than a transaction holds, and no others', async (t) => {
   const { kv, users, plain, force } = await setUpUsers(t);
   for (const i of numbers(4)) await users.setMany(numbers(30).map((j) => member(`${30 * i + j}`, 0, 30 * i + j < 110 ? 't' : 'u')));

@@ -223,6 +223,13 @@ export class Expiries {
     return running.keys.concat(wall.keys);
   }
 
+  /** Returns a batch of the keys on one clock that will be due at `toMs`. `after` is the last key of the previous batch. */
+  dueBy(wallClock: boolean, toMs: number, after: keyspb.DueKey | undefined): Steps<DueKeys> {
+    const schedule = wallClock ? this.#wall : this.#running;
+    const start = after === undefined ? indexKeyAfter(schedule, 0) : Buffer.concat([indexKey(after, after.key), Uint8Array.of(0)]);
+    return this.#collect(start, indexKeyAfter(schedule, toMs), MAX_DUE_KEYS, copyKey);
+  }
+
   /** Returns the first `limit` due keys of a range, in key order. It visits only the deadlines of that range. */
   dueIn({ single, from, to }: KeyRange, now: ClockReadings, limit: number): Steps<DueKeys> {
     const start = lookupKey(from);

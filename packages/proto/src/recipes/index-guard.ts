@@ -40,6 +40,12 @@ export function nameInDefinitionKey(key: Uint8Array): Uint8Array | undefined {
   return isDefinitionKey(key) ? new Uint8Array(key.subarray(0, -STATE.length)) : undefined;
 }
 
+/** Returns the `NAME` in a key under `NAME.index/by/`, or undefined for any other key. */
+export function nameInEntryKey(key: Uint8Array): Uint8Array | undefined {
+  const end = key.findIndex((byte, at) => byte === DOT && occursAt(ENTRIES[0], key, at));
+  return end < 0 ? undefined : key.subarray(0, end);
+}
+
 export function recordsPrefixOf(name: Uint8Array): Uint8Array {
   return concatBytes([name, RECORDS[0]]);
 }

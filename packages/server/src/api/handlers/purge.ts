@@ -8,6 +8,7 @@ import { GrpcError } from '@distrokv/grpc';
 import { ApiError } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';
 import { type ServiceContext, header } from './context.ts';
+import { expireLeftoverEntries } from './leftover-entries.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 import type { Eraser } from '../tasks/eraser.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
@@ -48,6 +49,7 @@ export function purgeHandlers(context: ServiceContext, eraser: Eraser, expiry: E
     async purge(_request, call, principal) {
       await isErasedEverywhere(0, 'the purge cannot begin');
       await awaitExpiries(call);
+      await expireLeftoverEntries(context, expiry.now, call);
       // A compaction keeps the keys that changed at its own revision, so it must be at a later one than any so far.
       const request = { revision: store.state.revision + 1, physical: false };
       await replica.propose({ kind: 'raise-revision', request }, principal);
