@@ -12,6 +12,7 @@ export { type BrowseScope, countSteps, listSteps, searchSteps } from './read/bro
 export * from './request-validation.ts';
 export * from './apply/command.ts';
 export { bypassesIndex } from './apply/index-guard.ts';
+export { checkDefinitions } from './commands/definition-check.ts';
 export type { Scope } from './apply/deletions.ts';
 export { Unfinished } from './apply/remainder.ts';
 export { withTxn } from './commands/keys.ts';

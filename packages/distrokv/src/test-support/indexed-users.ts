@@ -50,3 +50,12 @@ export async function setUpUsers(t: TestContext, interceptor?: Interceptor): Pro
     );
   return { ...fixture, plain, users, force };
 }
+
+/** Stores a definition of the space `NAME/` as the library does, because a server refuses any other write to that key. */
+export function storeDefinition(kv: Store, name: string, definition: string): Promise<void> {
+  return kv.transaction(async (tx) => {
+    await tx.get(`${name}.index/state`);
+    tx.set(`${name}.index/state`, definition);
+    tx.delete(`${name}.index/progress`);
+  });
+}

@@ -45,13 +45,12 @@ test('a transaction cannot mix the plain handle of a space with its indexed one'
     );
 });
 
-test('the etcd API cannot change a record, an entry or the definition, in any branch of a transaction', async (t) => {
+test('the etcd API cannot change a record or an entry, in any branch of a transaction', async (t) => {
   const { users, admin } = await setUpUsers(t);
   await users.set('a', user('a'));
   const nested: pb.RequestOp = { request: { case: 'requestTxn', value: pb.TxnRequest.create({ success: [put('users/b')] }) } };
   for (const write of [
     () => admin.put('users/b', ''),
-    () => admin.put('users.index/state', ''),
     () => admin.delete('users/a'),
     () => admin.delete('users/', { prefix: true }),
     () => admin.delete('users/b', { fromKey: true }),
@@ -63,6 +62,49 @@ test('the etcd API cannot change a record, an entry or the definition, in any br
   ])
     await assert.rejects(write(), BYPASSES, String(write));
   assert.deepEqual(await users.verify(), { ...CLEAN, records: 1 });
+});
+
+const REDEFINES = { message: /only the application's migrate may write the definition of the indexes of "users\/"/ };
+const STATE = 'users.index/state';
+
+test('the definition cannot be edited or deleted by hand, even with a compare of its revision', async (t) => {
+  const { kv, users, admin } = await setUpUsers(t);
+  await users.set('a', user('a'));
+  const { revision, value = '' } = await kv.entry(STATE);
+  const deletion: pb.RequestOp = { request: { case: 'requestDeleteRange', value: pb.DeleteRangeRequest.create({ key: utf8(STATE) }) } };
+  for (const write of [
+    () => admin.put(STATE, ''),
+    () => kv.set(STATE, '{}', { ifRevision: revision }),
+    () => kv.set(STATE, value, { ifRevision: revision, ttl: '1s' }),
+    () => kv.update(STATE, () => '{}'),
+    () => kv.touch(STATE, '1s'),
+    () => admin.delete(STATE),
+    () => kv.delete(STATE, { ifRevision: revision }),
+    () => admin.delete('users.index/s', { prefix: true }),
+    () => admin.delete(STATE, { fromKey: true }),
+    () => admin.delete('users.index/by/f', { rangeEnd: 'users0' }),
+    () => admin.txn({ success: [deletion, put('users/b')] }),
+    () => admin.txn({ compare: [pb.Compare.create({ key: utf8(STATE) })], failure: [deletion] }),
+    () => admin.txn({ success: [{ request: { case: 'requestTxn', value: pb.TxnRequest.create({ success: [deletion] }) } }] }),
+  ])
+    await assert.rejects(write(), REDEFINES, String(write));
+  assert.deepEqual([await users.verify(), (await kv.entry(STATE)).revision], [{ ...CLEAN, records: 1 }, revision]);
+});
+
+test('a definition that was deleted with its indexes cannot be put back', async (t) => {
+  const { kv, users, plain, admin } = await setUpUsers(t);
+  const definition = (await kv.get(STATE)) ?? '';
+  await admin.delete('users.index/', { prefix: true });
+  await plain.set('a', user('a'));
+  for (const write of [
+    () => admin.put(STATE, definition),
+    () => kv.set(STATE, definition, { ifAbsent: true }),
+    () => kv.set(STATE, definition, { ttl: '1h' }),
+    () => kv.setMany([[STATE, definition]]),
+  ])
+    await assert.rejects(write(), REDEFINES, String(write));
+  await assert.rejects(users.by.email.find('a'), { kind: 'incomplete' });
+  await kv.set(STATE, 'a value that defines no index');
 });
 
 test('neighbors, expiry and the deletion of a whole space pass, also after a restart', async (t) => {
@@ -81,13 +123,13 @@ test('neighbors, expiry and the deletion of a whole space pass, also after a res
 });
 
 test('a space without indexes stays open, and one without a definition is open again', async (t) => {
-  const { kv } = await setUp(t);
+  const { kv, admin } = await setUp(t);
   const plain = kv.space('users/', json<User>());
   await indexed(plain, { version: 1, indexes: {} }).migrate();
   await plain.set('a', user('a'));
   const users = indexed(plain, { version: 2, indexes: INDEXES });
   await users.migrate();
-  await kv.delete('users.index/state');
+  await admin.delete('users.index/', { prefix: true });
   await plain.set('a', user('b'));
   await assert.rejects(users.by.email.find('b'), { kind: 'incomplete' });
   await users.migrate();

@@ -7,7 +7,7 @@ import { runInNewContext } from 'node:vm';
 import { utf8 } from '@distrokv/base';
 import { type IndexDefinition, type MigrateProgress, type Space, bytes, indexed, json } from '@distrokv/kv';
 import { quotapb } from '@distrokv/proto';
-import { CLEAN, INDEXES, type User, bypass, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
+import { CLEAN, INDEXES, type User, bypass, ids, setUpUsers, storeDefinition, user } from '../test-support/indexed-users.ts';
 import { setUp, track } from '../test-support/store-fixture.ts';
 
 const RANKED = { ...INDEXES, rank: { key: ({ rank }: User): number => rank, unique: true } };
@@ -359,7 +359,10 @@ test('a record that was edited past its index does not stop the start on a copy 
   const [source, { kv }] = [await setUpUsers(t), await setUp(t)];
   await fill(source.users, 50);
   await source.force('1002', user('edited'));
-  await kv.space(utf8('users'), bytes, bytes).setMany(await source.kv.space(utf8('users'), bytes, bytes).list().toArray());
+  for (const prefix of [utf8('users/'), utf8('users.index/by/')])
+    await kv.space(prefix, bytes, bytes).setMany(await source.kv.space(prefix, bytes, bytes).list().toArray());
+  await kv.set('users.index/checked', (await source.kv.get('users.index/checked')) ?? assert.fail());
+  await storeDefinition(kv, 'users', (await source.kv.get('users.index/state')) ?? assert.fail());
   const copy = indexed(kv.space('users/', json<User>()), { version: 1, indexes: INDEXES });
   await copy.migrate();
   assert.deepEqual(await copy.verify(), { ...CLEAN, records: 50 });
@@ -433,7 +436,7 @@ test('a migration that 0.4.0 has finished is not undone by a write, although it 
   const definition = kv.space('users.index/', json<object>());
   const previous = await definition.get('state');
   await indexed(plain, { version: 2, indexes: RANKED }).migrate();
-  await definition.update('state', (state) => ({ ...state, previous, retiring: [] }));
+  await storeDefinition(kv, 'users', JSON.stringify({ ...(await definition.get('state')), previous, retiring: [] }));
   await assert.rejects(users.set('1', user('a')), { kind: 'outdated', message: /distrokv index rollback "users\/"/ });
 });
 
@@ -441,7 +444,7 @@ test('a migration that keeps being undone gives up', async (t) => {
   const { kv, users, plain } = await setUpUsers(t);
   await fill(users, 150);
   const previous = (await kv.get('users.index/state')) as string;
-  const onProgress = afterBatch(() => void bypass(kv, (tx) => tx.set('users.index/state', previous)));
+  const onProgress = afterBatch(() => void storeDefinition(kv, 'users', previous));
   await assert.rejects(indexed(plain, { version: 2, indexes: RANKED }).migrate({ onProgress }), {
     code: 'conflict',
     message: /keep undoing/,

@@ -5,9 +5,11 @@
 //
 // No list of the indexed spaces exists. The names that a key could belong to are its own prefixes, and the caller looks them up.
 //
-// Members apply this rule to logged commands, so changing which writes it refuses needs a feature level.
-import { compareBytes, concatBytes, equalBytes, parseJson, utf8 } from '@distrokv/base';
+// Members apply this rule to logged commands, so changing which writes it refuses needs a feature level. That does not hold for
+// `redefinedByWrite`, which guards the definition itself, and which a member checks only before it proposes a write.
+import { EMPTY, compareBytes, concatBytes, equalBytes, parseJson, utf8 } from '@distrokv/base';
 import type * as keyspb from '../generated/keys.ts';
+import { CompareResult, CompareTarget } from '../generated/rpc.ts';
 import type * as pb from '../generated/rpc.ts';
 
 /** These bound the lookups for one key. The prefix of an indexed space must be within both. */
@@ -15,6 +17,7 @@ export const MAX_INDEXED_PREFIX = { bytes: 1024, separators: 32 } as const;
 
 const [DOT, SLASH] = [0x2e, 0x2f];
 const STATE = utf8('.index/state');
+const PROGRESS = utf8('.index/progress');
 /** The ends of the keys after `NAME`. `OWN` has the entries, `checked` and `progress`, but not `running/`. */
 const RECORDS = [utf8('/'), utf8('0')] as const;
 const ENTRIES = [utf8('.index/by/'), utf8('.index/by0')] as const;
@@ -95,6 +98,74 @@ export function bypassedByWrite({ txn, changes = [] }: Partial<keyspb.WriteReque
   return union(names, others);
 }
 
+/** Like `bypassAdvice`, for a write that `redefinedByWrite` has found. */
+export function redefinitionAdvice(prefix: string): string {
+  return (
+    `only the application's migrate may write the definition of the indexes of ${prefix}; ` +
+    'to remove the indexes, delete the whole prefix that ends in ".index/" with one request'
+  );
+}
+
+/** Returns a compare that always holds, and with which a command declares that it copies a space together with its indexes. */
+export function copyMark(name: Uint8Array): pb.Compare {
+  const targetUnion = { case: 'version', value: -1 } as const;
+  return { key: definitionKeyOf(name), rangeEnd: EMPTY, target: CompareTarget.VERSION, result: CompareResult.GREATER, targetUnion };
+}
+
+/**
+ * Returns the names of the spaces whose definition a write changes by hand. A compare of that key excuses nothing here, because any
+ * careful edit has one. The library also deletes `progress` whenever it stores a definition, and a mirror sends `copyMark`.
+ *
+ * A definition with indexes is refused even where none is stored, because the records may have changed since it was valid.
+ */
+export function redefinedByWrite({ txn, changes }: Partial<keyspb.WriteRequest>, lookUp: IndexedLookup): Names {
+  let names = txn === undefined ? NONE : union(redefinedIn(txn.success, lookUp), redefinedIn(txn.failure, lookUp));
+  if (changes !== undefined) for (const change of changes) names = union(names, redefinedByPut(change, lookUp));
+  if (names.length === 0 || txn === undefined) return names;
+  return names.filter((name) => !txn.compare.some(({ key, targetUnion }) => isDefinitionOf(name, key) && targetUnion?.value === -1));
+}
+
+function redefinedIn(ops: readonly pb.RequestOp[], lookUp: IndexedLookup): Names {
+  let names = NONE;
+  for (const { request: op } of ops) {
+    if (op?.case === 'requestTxn') names = union(names, redefinedByWrite({ txn: op.value }, lookUp));
+    else if (op?.case === 'requestPut')
+      for (const name of redefinedByPut(op.value, lookUp)) {
+        const progress = concatBytes([name, PROGRESS]);
+        if (!deletesOf(ops).some(({ key }) => equalBytes(key, progress))) names = union(names, [name]);
+      }
+    else if (op?.case === 'requestDeleteRange')
+      for (const name of undefinedByDelete(op.value, lookUp))
+        if (!deletesOf(ops).some((range) => covers(range, spanOf(name, ENTRIES)))) names = union(names, [name]);
+  }
+  return names;
+}
+
+function redefinedByPut(put: Pick<pb.PutRequest, 'key' | 'value'>, lookUp: IndexedLookup): Names {
+  const name = nameInDefinitionKey(put.key);
+  return name !== undefined && (isGuarding(put.value) || lookUp(name, 0, name.length) !== undefined) ? [name] : NONE;
+}
+
+/** The entries sort before the definition, so a range that starts outside `NAME.index/` and has the definition has them too. */
+function undefinedByDelete(range: pb.DeleteRangeRequest, lookUp: IndexedLookup): Names {
+  const { key, rangeEnd } = range;
+  if (rangeEnd.length === 0 && !isDefinitionKey(key)) return NONE;
+  let names = NONE;
+  for (let at = key.indexOf(DOT); at >= 0 && at < MAX_INDEXED_PREFIX.bytes; at = key.indexOf(DOT, at + 1)) {
+    const name = occursAt(OWN[0], key, at) ? lookUp(key, 0, at) : undefined;
+    if (name !== undefined && deletesDefinition(range, name)) names = [...names, name];
+  }
+  return names;
+}
+
+function deletesOf(ops: readonly pb.RequestOp[]): pb.DeleteRangeRequest[] {
+  return ops.flatMap(({ request }) => (request?.case === 'requestDeleteRange' ? request.value : []));
+}
+
+function deletesDefinition(range: pb.DeleteRangeRequest, name: Uint8Array): boolean {
+  return range.rangeEnd.length === 0 ? isDefinitionOf(name, range.key) : contains(range, definitionKeyOf(name));
+}
+
 function union(names: Names, others: Names): Names {
   return others.length === 0 ? names : [...new Set([...names, ...others])];
 }
@@ -144,13 +215,9 @@ function isDefinitionOf(name: Uint8Array, key: Uint8Array): boolean {
 
 /** A space without a definition is not indexed, and one without records and entries has the right indexes. */
 function isEmptied(name: Uint8Array, ops: readonly pb.RequestOp[]): boolean {
-  const deletes = ops.flatMap(({ request }) => (request?.case === 'requestDeleteRange' ? request.value : []));
-  const definition = definitionKeyOf(name);
+  const deletes = deletesOf(ops);
   const isDeleted = (span: Span): boolean => deletes.some((range) => covers(range, span));
-  return (
-    deletes.some((range) => (range.rangeEnd.length === 0 ? isDefinitionOf(name, range.key) : contains(range, definition))) ||
-    (isDeleted(spanOf(name, RECORDS)) && isDeleted(spanOf(name, ENTRIES)))
-  );
+  return deletes.some((range) => deletesDefinition(range, name)) || (isDeleted(spanOf(name, RECORDS)) && isDeleted(spanOf(name, ENTRIES)));
 }
 
 /** Recognizes the request with which a repair deletes one entry if it is unchanged, and otherwise reads it. */

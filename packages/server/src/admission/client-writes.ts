@@ -1,6 +1,6 @@
 // The way of a client's command into the Raft log. Its row in the command table fills in the stages:
 //
-//   feature level → space → the user's write rate → the tenant's share of space → size → gate → fair queue → replica
+//   definitions of indexes → feature level → space → the user's write rate → the tenant's share of space → size → gate → fair queue → replica
 import { GrpcError } from '@distrokv/grpc';
 import {
   ApiError,
@@ -11,6 +11,7 @@ import {
   type Store,
   type Unguarded,
   Unfinished,
+  checkDefinitions,
   commands,
   definitionOf,
   isBorrowed,
@@ -26,7 +27,7 @@ import type { Quota } from '../data-dir/storage/storage-quota.ts';
 import type { WriteGate } from './write-gate.ts';
 
 export interface ClientWritesOptions {
-  readonly store: Pick<Store, 'alarms' | 'reads'>;
+  readonly store: Pick<Store, 'alarms' | 'indexGuard' | 'reads'>;
   readonly replica: Pick<Replica, 'linearize' | 'proposer'>;
   readonly quota: Pick<Quota, 'admits'>;
   readonly shares: HistoryShares;
@@ -44,6 +45,8 @@ export class ClientWrites {
 
   /** `author` is undefined while authentication is disabled. The request may be borrowed. */
   propose(command: Unguarded, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
+    const refusal = checkDefinitions(command, this.#options.store.indexGuard.lookUp);
+    if (refusal !== undefined) return Promise.reject(refusal);
     // A rewritten command would leave an outcome that does not fit the client's request.
     return call.writeId === undefined && namesReservedLease(command)
       ? proposeWithReservedLease(command, (rewritten) => this.#admit(rewritten, author, call, sender))

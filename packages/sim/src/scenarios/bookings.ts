@@ -1,9 +1,10 @@
 // The bookings scenario. Applications book rooms in transactions that read an index, delete and count by one, turn pages back, and
 // update one record in bursts, while members fail. Some seeds have only the etcd API. The history of the records is the model.
-import { fromUtf8 } from '@distrokv/base';
+import { fromUtf8, utf8 } from '@distrokv/base';
 import { type Client, createClient, mvccpb } from '@distrokv/client';
 import { createMemoryEnv } from '@distrokv/env';
 import { type IndexedSpace, KvError, type Store, indexed, json, storeOn } from '@distrokv/kv';
+import { copyMark, definitionKeyOf, etcdserverpb as pb } from '@distrokv/proto';
 import { pick, range } from '../random-choice.ts';
 import { Link } from '../sweep/link.ts';
 import { Violation } from '../violation.ts';
@@ -92,7 +93,9 @@ class Run {
 
   async replay(client: Client): Promise<void> {
     // The marker is no booking, so the space must no longer be indexed.
-    await client.delete('bookings.index/state');
+    const name = utf8('bookings');
+    const value = pb.DeleteRangeRequest.create({ key: definitionKeyOf(name) });
+    await client.txn({ compare: [copyMark(name)], success: [{ request: { case: 'requestDeleteRange', value } }] });
     await client.put(END_KEY, '');
     const bookings = new Map<string, Booking>();
     const unchecked = this.#checks.toSorted((a, b) => b.revision - a.revision);

@@ -4,7 +4,16 @@
 // `--invalidate-indexes`, it marks the indexes as invalid in the write's own transaction.
 import { equalBytes, hex, quote, utf8 } from '@distrokv/base';
 import { type Client, ClientError, etcdserverpb as pb, keyRange, type keyspb, type mvccpb, isRefusal } from '@distrokv/client';
-import { bypassAdvice, bypassedByWrite, definitionKeyOf, isGuarding, recordsPrefixOf } from '@distrokv/proto';
+import {
+  bypassAdvice,
+  bypassedByWrite,
+  copyMark,
+  definitionKeyOf,
+  isGuarding,
+  recordsPrefixOf,
+  redefinedByWrite,
+  redefinitionAdvice,
+} from '@distrokv/proto';
 import { type Globals, withClient } from '../client/globals.ts';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
@@ -112,13 +121,38 @@ export class IndexGate {
     const { invalidation } = await import('./invalidation.ts');
     const success = invalidation(name, definition, { deletesEntries: true });
     if (success === undefined) return false;
-    if (this.#options.invalidateIndexes) await this.#plain.txn({ compare: [mentioning(definitionKeyOf(name))], success });
+    if (this.#options.invalidateIndexes) await this.#plain.txn({ compare: [copyMark(name)], success });
     else await this.client.txn({ success });
     if (isGuarding(definition)) this.#report(name);
     return true;
   }
 
   async #write<R, O extends pb.TxnResponse>(write: Write<R, O>): Promise<R> {
+    const marks = await this.#marksOfDefinitions(write);
+    if (marks.length === 0) return this.#writeRecords(write);
+    const txn = { ...write.txn, compare: [...write.txn.compare, ...marks] };
+    return this.#writeRecords({ ...write, txn, sendAsItIs: () => write.send(txn).then(write.resultOf) });
+  }
+
+  /** Returns the compares that let a mirror store or delete definitions. Throws CommandError if any other write does that. */
+  async #marksOfDefinitions(request: Pick<Write<unknown, pb.TxnResponse>, 'changes' | 'txn'>): Promise<pb.Compare[]> {
+    const stored = await this.#read(redefinedByWrite(request, (bytes, start, end) => bytes.slice(start, end)));
+    const names = redefinedByWrite(
+      request,
+      (bytes, start, end) => stored.find(({ name }) => equalBytes(name, bytes.subarray(start, end)))?.name,
+    );
+    const { copiesIndexes } = this.#options;
+    for (const name of names) {
+      const key = definitionKeyOf(name);
+      const isPut = request.txn.success.some(({ request: op }) => op?.case === 'requestPut' && equalBytes(op.value.key, key));
+      // A mirror may no longer find the space whose deletion it copies.
+      if (copiesIndexes === undefined || (isPut && !(await copiesIndexes(name))))
+        throw new CommandError('failed', `write bypasses an index: ${redefinitionAdvice(quote(recordsPrefixOf(name)))}`);
+    }
+    return names.filter((name) => !this.#denied.has(hex(name))).map(copyMark);
+  }
+
+  async #writeRecords<R, O extends pb.TxnResponse>(write: Write<R, O>): Promise<R> {
     const names = possibleNames(write);
     if (names.length === 0) return write.sendAsItIs();
     if ((this.#leavesToServer ??= await hasKeysService(this.#plain))) {
@@ -134,7 +168,7 @@ export class IndexGate {
       for (const definition of await this.#read(names))
         ((await this.#options.copiesIndexes?.(definition.name)) === true ? copied : bypassed).push(definition);
       if (copied.length + bypassed.length === 0) return write.sendAsItIs();
-      const txn = { ...write.txn, compare: [...write.txn.compare, ...copied.map(({ key }) => mentioning(key))] };
+      const txn = { ...write.txn, compare: [...write.txn.compare, ...copied.map(({ name }) => copyMark(name))] };
       const response = await (bypassed.length === 0 ? write.send(txn) : this.#invalidating(bypassed, txn, write.send));
       if (response !== undefined) return write.resultOf(response);
     }
@@ -230,12 +264,6 @@ function possibleNames(request: Partial<keyspb.WriteRequest>): readonly Uint8Arr
 
 function unchanged({ key, modRevision: value }: Definition): pb.Compare {
   return pb.Compare.create({ key, target: pb.CompareTarget.MOD, targetUnion: { case: 'modRevision', value } });
-}
-
-/** Returns a compare that always holds. */
-function mentioning(key: Uint8Array): pb.Compare {
-  const targetUnion = { case: 'version', value: -1 } as const;
-  return pb.Compare.create({ key, target: pb.CompareTarget.VERSION, result: pb.CompareResult.GREATER, targetUnion });
 }
 
 function isRefusedByGuard(error: unknown): boolean {

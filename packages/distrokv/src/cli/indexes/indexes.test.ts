@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { type Store, connect, createClient, indexed, json, open } from '../../index.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
-import { CLEAN, INDEXES, type User, user } from '../../test-support/indexed-users.ts';
+import { CLEAN, INDEXES, type User, storeDefinition, user } from '../../test-support/indexed-users.ts';
 import { type RealServer, startRealServer } from '../../test-support/real-server.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 import { waitUntil } from '../../test-support/wait-until.ts';
@@ -80,6 +80,22 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
       assert.deepEqual({ ...(await users.verify()), records: 0 }, { ...CLEAN, records: 0 });
     }
     assert.equal((await users.by.email.find('new@'))?.[0], 'new');
+  });
+
+  test('no command edits or deletes a definition by itself, or puts a deleted one back', async () => {
+    await filled(kv, 'defined/');
+    const key = 'defined.index/state';
+    const definition = (await kv.get(key)) ?? '';
+    const refusal = /only the application's migrate may write the definition of the indexes of "defined\/"/;
+    for (const argv of [
+      ['del', key],
+      ['del', key, FLAG],
+      ['put', key, '{}'],
+      ['put', key, '{}', FLAG],
+    ])
+      await fails(argv, refusal);
+    await run(['del', 'defined.index/', '--prefix']);
+    await fails(['put', key, definition], refusal);
   });
 
   test('a duplicate that an operator has written stops migrate until it is corrected', async () => {
@@ -257,7 +273,7 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
 
   test('rollback does not guess what a migration of an earlier release has replaced', async () => {
     const indexes = [{ name: 'email', unique: true, since: 2, complete: true }];
-    await kv.set('earlier.index/state', JSON.stringify({ format: 1, version: 2, minVersion: 1, rewriting: false, indexes, dropping: [] }));
+    await storeDefinition(kv, 'earlier', JSON.stringify({ format: 1, version: 2, minVersion: 1, rewriting: false, indexes, dropping: [] }));
     await fails(['index', 'rollback', 'earlier/'], /has not recorded what it replaced.* without its rewrite.* raised to 3/);
   });
 });
