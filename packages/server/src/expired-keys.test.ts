@@ -45,19 +45,21 @@ test('without a quorum, a serializable read fails only if it would see an expire
 
 test('the first read after a crash sees no key that has expired meanwhile, although sweeps ran while the log was replayed', async () => {
   const t = new BackupFixture();
-  const settings = { ...NO_BACKUP, memtableBytes: 64 << 20 };
-  await t.launch({}, 'n1', settings);
+  const sizes = { memtableBytes: 8 << 20, segmentBytes: 1 << 20 };
+  t.members.world.machineNamed('n1', sizes);
+  await t.launch({}, 'n1', NO_BACKUP);
   await putExpiring(t, 'session', 3_600_000);
-  for (let i = 0; i < 12; i++) await t.put('page', 'x'.repeat(500_000));
+  for (let i = 0; i < 12; i++) await t.put(`page/${i}`, 'x'.repeat(100_000));
   await putExpiring(t, 'token', 1000);
   const disk = t.members.diskAfterCrash('n1');
   await t.stop();
   await t.advance(3000);
-  // The replay pauses whenever it reads more of the log.
-  disk.delayBy((kind) => (kind === 'read' ? t.members.time.timers.sleep(20) : undefined));
+  // With small memtables, the replay pauses for each flush.
+  sizes.memtableBytes = 128 << 10;
+  disk.delayBy((kind) => (kind === 'sync' ? t.members.time.timers.sleep(20) : undefined));
   t.members.setDisk('n1', disk);
   const firstRead = async (): Promise<unknown> => {
-    const server = (await t.members.start('n1', 'http://n1:2380', 'n1=http://n1:2380', settings)) as OwnServer;
+    const server = (await t.members.start('n1', 'http://n1:2380', 'n1=http://n1:2380')) as OwnServer;
     await server.ready;
     const channel = server.connect('member');
     return (await channel.unary(pb.KV.methods.range, pb.RangeRequest.create({ key: utf8('token') }))).count;
