@@ -18,6 +18,8 @@ export type DataFile =
   | 'STARTS'
   | 'PEERS'
   | 'REVISION_TIMES'
+  | 'HISTORY'
+  | 'BACKUP_KEEP'
   | 'ALARM_BY_HAND'
   | 'DAMAGED'
   | 'REBORN'
@@ -56,6 +58,8 @@ export const DATA_FILES: Readonly<Record<DataFile, Row>> = {
   STARTS: { kind: 'marker', endsWith: ['member'] },
   PEERS: { kind: 'marker', endsWith: ['cluster'] },
   REVISION_TIMES: { kind: 'marker', endsWith: ['member', 'cluster'] },
+  HISTORY: { kind: 'marker' },
+  BACKUP_KEEP: { kind: 'marker' },
   ALARM_BY_HAND: { kind: 'marker', endsWith: ['member', 'cluster'] },
   DAMAGED: { kind: 'marker', endsWith: ['store', 'member', 'cluster'] },
   REBORN: { kind: 'marker', endsWith: ['member', 'cluster'] },

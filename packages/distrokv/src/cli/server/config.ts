@@ -120,6 +120,10 @@ export function buildServerSetup(settings: Settings, hostAddress: string, variab
     auditLog: auditLogOf(read),
     autoDisarm: read.boolean('auto-disarm') ?? true,
     ...autoCompaction(read, quota === 0),
+    retentionSources: {
+      history: read.text('auto-compaction-retention') === undefined ? 'default' : 'given',
+      backup: read.age('backup-keep') === undefined ? 'default' : 'given',
+    },
     leaseReads: leaseReads(read),
     leaderPriority: read.integer('leader-priority'),
     holdsFeatureLevel: read.boolean('hold-feature-level'),

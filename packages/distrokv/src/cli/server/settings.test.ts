@@ -288,6 +288,12 @@ test('TLS access restrictions are never silently ignored', async () => {
   assert.deepEqual([peerTls?.isSelfSigned, peerTls?.trustedCaFile, peerTls?.allowedHostnames], [undefined, '/ca', ['a', 'b']]);
 });
 
+test('a retention period counts as given only if its flag is', async () => {
+  const sourcesOf = async (flags: Record<string, string>): Promise<unknown> => (await setup({ flags })).config.retentionSources;
+  assert.deepEqual(await sourcesOf({ 'backup-to': '/backup', 'backup-keep': '720h' }), { history: 'default', backup: 'given' });
+  assert.deepEqual(await sourcesOf({ 'auto-compaction-retention': '720h' }), { history: 'given', backup: 'default' });
+});
+
 test('common values are parsed as etcd parses them', async () => {
   const files = { 'peer-cert-file': '/c', 'peer-key-file': '/k' };
   const env = { ETCD_PEER_CLIENT_CERT_AUTH: 'True', ETCD_AUTH_TOKEN: 'jwt,sign-method=RS256', ETCD_PEER_AUTO_TLS: 'True' };
