@@ -176,6 +176,18 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
     assert.ok((await copy.entry('expiring')).expires !== undefined);
   });
 
+  test('a mirror copies the removal of indexes, although that takes several transactions', async () => {
+    const endpoint = remote?.endpoint ?? '';
+    await using target = await connect(endpoint, { requestTimeout: '50s' });
+    await filled(kv, 'removed/users/');
+    const { host, code } = start(['make-mirror', endpoint, '--prefix', 'removed/']);
+    await waitUntil(async () => (await target.count({ prefix: 'removed/users/' })) === 150);
+    await kv.clear({ prefix: 'removed/users.index/' });
+    await waitUntil(async () => (await target.count({ prefix: 'removed/users.index/' })) === 0);
+    host.requestStop('enough');
+    assert.equal(await code, 0, host.err);
+  });
+
   test('a mirror that begins at a revision refuses a destination with records or indexes of its own', async () => {
     const endpoint = remote?.endpoint ?? '';
     await using target = await connect(endpoint, { requestTimeout: '50s' });
