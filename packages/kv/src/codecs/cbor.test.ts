@@ -42,7 +42,7 @@ test('a value that would not survive is rejected, and stored data cannot set a p
   const cycle = new Map<string, unknown>();
   for (const value of [undefined, { run() {} }, [Symbol('a')], Promise.resolve(), cycle.set('self', cycle), ['\ud800'], { '\ud800': 1 }])
     assert.throws(() => codec.encode(value), { name: 'TypeError', message: /^cbor: / });
-  for (const value of [new Blob(['a']), new URLSearchParams('a=1'), new Headers({ a: '1' }), [1].values()])
+  for (const value of [new Blob(['a']), new URLSearchParams('a=1'), new Headers({ a: '1' }), [1].values(), Float16Array.of(0.5)])
     assert.throws(() => codec.encode({ value }), { name: 'TypeError', message: /^cbor: unsupported type/ });
   assert.equal(Object.getPrototypeOf(roundTrip(JSON.parse('{"__proto__":{"isAdmin":true}}'))), Object.prototype);
   for (const damaged of [[], [0xc1, 0x60], [0x82, 0x01], [0x01, 0x01]]) assert.throws(() => codec.decode(Uint8Array.from(damaged)));
