@@ -22,6 +22,43 @@ const TRUE = 0x27;
 /** Scratch space for the bits of a number. */
 const double = new DataView(new ArrayBuffer(8));
 
+/** A type of part. Its type codes are those from `firstCode` up to, but not including, `endCode`. */
+export interface TupleType {
+  /** The name in an error message. */
+  readonly name: string;
+  readonly firstCode: number;
+  readonly endCode: number;
+}
+
+/** The types, in the order in which they sort. */
+export const TUPLE_TYPES: Readonly<Record<'bytes' | 'string' | 'bigint' | 'number' | 'boolean', TupleType>> = {
+  bytes: { name: 'a Uint8Array', firstCode: BYTES, endCode: BYTES + 1 },
+  string: { name: 'a string', firstCode: TEXT, endCode: TEXT + 1 },
+  bigint: { name: 'a bigint', firstCode: LONG_NEGATIVE, endCode: LONG_POSITIVE + 1 },
+  number: { name: 'a number', firstCode: DOUBLE, endCode: DOUBLE + 1 },
+  boolean: { name: 'a boolean', firstCode: FALSE, endCode: TRUE + 1 },
+};
+
+export function tupleTypeOf(part: Part): TupleType {
+  return typeof part === 'object' ? TUPLE_TYPES.bytes : TUPLE_TYPES[typeof part as keyof typeof TUPLE_TYPES];
+}
+
+/** Returns the types of the parts that start at `offset`, up to the first byte that starts no valid part. */
+export function tupleTypesIn(bytes: Uint8Array, offset: number): TupleType[] {
+  const types: TupleType[] = [];
+  try {
+    // In the entry of an index, a zero follows the tuple.
+    for (let next = offset; (bytes[next] ?? 0) !== 0;) {
+      const { part, end } = readPart(bytes, bytes[next] as number, next + 1);
+      types.push(tupleTypeOf(part));
+      next = end;
+    }
+  } catch {
+    // Another program has written this key.
+  }
+  return types;
+}
+
 /** Returns the bytes of a tuple in a plain array, for a caller that only compares or copies them. */
 export function writeTuple(parts: readonly Part[]): number[] {
   const out: number[] = [];

@@ -1,4 +1,5 @@
 // `open`: runs an embedded store in this process, on its own data directory.
+import { checkArgument, is } from '@distrokv/base';
 import type { Store } from '@distrokv/kv';
 import type { OpenOptions } from './embedded/options.ts';
 
@@ -25,6 +26,8 @@ import type { OpenOptions } from './embedded/options.ts';
 export async function open(directory: string, options: OpenOptions = {}): Promise<Store> {
   if (typeof directory !== 'string' || directory === '' || directory.startsWith('file:'))
     throw new TypeError(`open: expected a directory path such as './data', got ${String(directory) || 'an empty string'}`);
+  checkArgument('open: the options', options, is.record);
+  checkArgument('open: signal', options.signal, is.optional(is.signal));
   // Loaded lazily, so that applications that only call `connect` never load the server.
   const { openMember } = await import('./embedded/open-member.ts');
   return openMember(directory, options);

@@ -1,5 +1,5 @@
 // The `tls` option of `connect`, which takes certificates as paths, like `open`, or as their contents.
-import { messageOf, utf8 } from '@distrokv/base';
+import { type Checks, checkArgument, is, messageOf, utf8 } from '@distrokv/base';
 import type { TlsOptions } from '@distrokv/client';
 import type { FileSystem } from '@distrokv/env';
 
@@ -21,8 +21,21 @@ const MAX_FILE_BYTES = 4 << 20;
 /** A longer string is no path, but may be a key in another encoding, which an error must not repeat. */
 const MAX_QUOTED_LENGTH = 150;
 
-/** Throws a TypeError if a file cannot be read. */
-export async function loadTls(fs: FileSystem, { ca, cert, key, ...settings }: ConnectTls): Promise<TlsOptions> {
+const pem = is.optional(
+  is.accepting('the path or the contents of a PEM file', (value) => typeof value === 'string' || ArrayBuffer.isView(value)),
+);
+const TLS = is.options({
+  ca: pem,
+  cert: pem,
+  key: pem,
+  serverName: is.optional(is.string),
+  insecureSkipVerify: is.optional(is.boolean),
+} satisfies Checks<ConnectTls>);
+
+/** Throws a TypeError if an option is invalid, or a file cannot be read. */
+export async function loadTls(fs: FileSystem, tls: ConnectTls): Promise<TlsOptions> {
+  checkArgument('tls', tls, TLS);
+  const { ca, cert, key, ...settings } = tls;
   const load = async (name: string, file: string | Uint8Array): Promise<Uint8Array> => {
     if (typeof file !== 'string') return file;
     if (file.includes('-----BEGIN ')) return utf8(file);

@@ -193,7 +193,7 @@ export interface Space<V, K = string, In = never> {
    * }
    * ```
    */
-  watch(options?: { readonly key?: K | undefined; readonly from?: number | undefined } & Bounds<K> & Call): Watch<Change<K, V>>;
+  watch(options?: { readonly key?: K; readonly from?: number | undefined } & Bounds<K> & Call): Watch<Change<K, V>>;
   /**
    * Loads the space, or a range of it, into an in-memory map that stays up to date until it is disposed of. `signal`
    * cancels only the initial load.
@@ -267,14 +267,17 @@ export interface Entry<V> {
 /** The start of a key: any string for string keys, and the first parts for tuple keys. */
 export type KeyPrefix<K> = K extends string ? string : K extends readonly unknown[] ? Readonly<Partial<K>> : K;
 
-/** A range of keys within a space. Keys are compared by their encoded bytes, and an omitted bound is unlimited. */
+/**
+ * A range of keys within a space. Keys are compared by their encoded bytes, and an omitted bound is unlimited. With {@link tuple} keys
+ * or an index, a bound of another type than the keys makes the call reject with a `TypeError`.
+ */
 export interface Bounds<K> {
   /**
    * Only keys that start with this text or these bytes. For {@link tuple} keys, only those whose first parts are these, so
    * `['ada']` does not match `['adam', 1]`. With your own key codec, the encoded key must start with the encoded prefix. Keys of
-   * `json` and `cbor` have no prefixes, and the call rejects with a `TypeError`.
+   * `json` and `cbor` have no prefixes, and the call rejects with a `TypeError`. So it does for `prefix: undefined`.
    */
-  readonly prefix?: KeyPrefix<K> | undefined;
+  readonly prefix?: KeyPrefix<K>;
   /** Only keys greater than this one. */
   readonly gt?: K | undefined;
   /** Only keys greater than or equal to this one. */

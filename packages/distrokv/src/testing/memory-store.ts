@@ -1,5 +1,6 @@
 // An in-memory store for applications' tests.
-import { type KvWarning, type Store, storeOn, withOnWarning } from '@distrokv/kv';
+import { is } from '@distrokv/base';
+import { type KvWarning, type Store, checkOptions, storeOn, withOnWarning } from '@distrokv/kv';
 import { createInProcessClient } from '../embedded/in-process-client.ts';
 import { limitRemediesOf } from '../embedded/option-names.ts';
 import { clientEnv, createTestEnvironment, startMember, storeEnv } from './memory-member.ts';
@@ -56,7 +57,12 @@ export interface MemoryStoreOptions {
  * ```
  */
 export async function memoryStore(options: MemoryStoreOptions = {}): Promise<MemoryStore> {
-  const { runsTwice = true, maxTxnOps, maxRequestBytes, onWarning } = options;
+  const {
+    runsTwice = true,
+    maxTxnOps,
+    maxRequestBytes,
+    onWarning,
+  } = checkOptions('memoryStore', options, { runsTwice: is.optional(is.boolean), maxTxnOps: true, maxRequestBytes: true, onWarning: true });
   const testEnv = createTestEnvironment();
   const env = withOnWarning(storeEnv(testEnv), onWarning);
   const server = await startMember(testEnv, { maxTxnOps, maxRequestBytes });

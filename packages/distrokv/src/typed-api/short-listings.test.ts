@@ -110,7 +110,7 @@ for (const seed of [1, 2])
       await change(stores, random);
       for (let i = 0; i < 15; i++) {
         const limit = oneOf(undefined, 0, 1, 7, 99, 100, 101, 250);
-        const bounds = { gt: bound(), gte: bound(), lt: bound(), prefix: bound()?.slice(0, 3), limit, reverse: random.chance(0.4) };
+        const bounds = { gt: bound(), gte: bound(), lt: bound(), prefix: bound()?.slice(0, 3) ?? '', limit, reverse: random.chance(0.4) };
         const how = [oneOf<Use>('array', 'loop', 'keys', 'pages'), bounds, random.chance(0.5), random.chance(0.5)] as const;
         assert.deepEqual(await observe(fast, ...how), await observe(regular, ...how), JSON.stringify({ round, how }));
       }

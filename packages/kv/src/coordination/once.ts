@@ -3,7 +3,7 @@
 // The key `NAME/done` marks the job as complete, and is written only while the lock `NAME/lock` is held. If a process
 // crashes between finishing the job and writing the marker, the next one runs the job again. So the job runs at least
 // once, in one process at a time.
-import { utf8 } from '@distrokv/base';
+import { checkArgument, is, utf8 } from '@distrokv/base';
 import { ClientError } from '@distrokv/client';
 import { CancelScope } from '../cancel-scope.ts';
 import { toMs } from '../duration.ts';
@@ -25,6 +25,8 @@ export async function once(
   job: (held: Claim) => Promise<void>,
   options: Parameters<Store['once']>[2],
 ): Promise<boolean> {
+  checkArgument('once: the name', name, is.string);
+  checkArgument('once: the job', job, is.function);
   const { keep, signal } = checkOptions('once', options, { keep: true, signal: true });
   const expiry = session.expiryOf(toMs(keep, 'keep') === 0 ? '1ms' : keep, 'keep');
   session.throwIfNotAccepting(signal);

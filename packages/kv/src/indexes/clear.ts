@@ -26,11 +26,14 @@ export async function clearByIndex<V, K>(
   checkClear(bounds, options, INDEX_BOUND_OPTIONS);
   const { session } = table;
   const range = index.range(bounds);
+  let checking: Promise<void> | undefined;
+  const checkBounds = (within: Range): Promise<void> | undefined =>
+    (checking ??= index.boundTypes.checkDeletion(session, bounds, within, options));
   const deleted =
     range === undefined
       ? 0
       : await inSteps(async (onCommit) => {
-          const clearing = new Clearing(table, index, range, options, onCommit);
+          const clearing = new Clearing(table, index, range, options, onCommit, checkBounds);
           await session.order.deleteGradually(prefixRange(table.prefix), options, clearing);
           return clearing.deleted;
         });
@@ -46,16 +49,26 @@ class Clearing<V, K> {
   readonly #options: Guard;
   readonly #call: Call;
   readonly #onCommit: () => void;
+  /** Whichever deletion comes first starts the check, and all wait for it. */
+  readonly #checkBounds: (range: Range) => Promise<void> | undefined;
   /** It starts at what fits if a record has one entry in each index, and shrinks to what the server accepts. */
   #groupSize: number;
 
-  constructor(table: Table<V, K>, index: DeclaredIndex<V>, range: Range, options: Guard, onCommit: () => void) {
+  constructor(
+    table: Table<V, K>,
+    index: DeclaredIndex<V>,
+    range: Range,
+    options: Guard,
+    onCommit: () => void,
+    checkBounds: (range: Range) => Promise<void> | undefined,
+  ) {
     this.#table = table;
     this.#index = index;
     this.#range = range;
     this.#options = options;
     this.#call = { signal: options.signal };
     this.#onCommit = onCommit;
+    this.#checkBounds = checkBounds;
     this.#groupSize = Math.max(1, Math.floor((MAX_TXN_OPS - 2) / (1 + table.indexes.length)));
   }
 
@@ -67,11 +80,13 @@ class Clearing<V, K> {
     if (draft === undefined || draft.changes.length === 0) return;
     // A call that rejects because the index is not built must not have deleted anything.
     await new RecordReader(this.#table, this.#index, this.#call).read([], 0);
+    await this.#checkBounds(this.#range);
     await this.#deleteAlone(key, () => false);
   }
 
   async deleteRest(isExempt: (key: Uint8Array) => boolean): Promise<void> {
     const table = this.#table;
+    await this.#checkBounds(this.#range);
     for await (const { pairs, revision } of scanRange(table.session, this.#range, this.#call, CHUNK)) {
       // An index that is being dropped would seem to have no further records.
       await new RecordReader(table, this.#index, this.#call).read([], revision);

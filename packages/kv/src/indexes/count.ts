@@ -21,6 +21,7 @@ export async function count<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, o
   let total = 0;
   let mayAskServer = at === undefined;
   for await (const { pairs, revision, more, counted = 0 } of scanRange(table.session, range, { at, signal }, {})) {
+    await index.boundTypes.checkRead(table.session, options, options, pairs[0]?.key);
     const expiring = pairs.filter(({ lease }) => lease !== 0n);
     // A server that has counted past the page is etcd, which would load the whole range into memory to compare it.
     if (mayAskServer && more && expiring.length === 0 && counted <= pairs.length + 1) {

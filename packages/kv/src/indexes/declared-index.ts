@@ -6,6 +6,7 @@ import { type Range, narrow, prefixRange } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import { synchronous } from '../promises.ts';
 import type { Bounds } from '../space.ts';
+import { BoundTypes } from '../spaces/bound-types.ts';
 import { BOUND_OPTIONS } from '../spaces/namespace.ts';
 import type { IndexDefinition, IndexKey } from './types.ts';
 
@@ -27,6 +28,7 @@ export class DeclaredIndex<V> {
   readonly name: string;
   readonly isUnique: boolean;
   readonly prefix: Uint8Array;
+  readonly boundTypes: BoundTypes;
   readonly #definition: IndexDefinition<V>;
 
   constructor(name: string, definition: IndexDefinition<V>, allEntries: Uint8Array) {
@@ -39,6 +41,7 @@ export class DeclaredIndex<V> {
     this.name = name;
     this.isUnique = unique;
     this.prefix = entriesPrefix(allEntries, name);
+    this.boundTypes = new BoundTypes(this.prefix, () => `index ${name}`, partsOf);
     this.#definition = definition;
   }
 
@@ -119,7 +122,11 @@ export class DeclaredIndex<V> {
 }
 
 function tupleOf(key: unknown): number[] {
-  return writeTuple(Array.isArray(key) ? key.map(partOf) : [partOf(key)]);
+  return writeTuple(partsOf(key));
+}
+
+function partsOf(key: unknown): TuplePart[] {
+  return Array.isArray(key) ? key.map(partOf) : [partOf(key)];
 }
 
 /** A date is stored as its Unix time. Unlike the keys of a space, those of an index are never decoded, so nothing is lost. */

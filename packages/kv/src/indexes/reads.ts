@@ -100,6 +100,7 @@ export function list<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, options:
     prefix: index.prefix,
     range: () => index.range(checkOptions('list', options, INDEX_LIST_OPTIONS)),
     scan: (range, reverse) => scan(table, index, range, reverse, options),
+    checkBounds: (found) => index.boundTypes.checkRead(table.session, options, options, found),
     decode({ key, id, item, record }) {
       if (item !== undefined || record === undefined) return item ?? SKIPPED;
       const value = table.decodeValue(record);

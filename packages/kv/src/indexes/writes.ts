@@ -144,6 +144,9 @@ export async function clear<V, K>(table: Table<V, K>, bounds: Bounds<K>, options
     const message = `clear: the bounds hold more than ${MAX_CLEARED} indexed records, which one transaction cannot delete; narrow them, or pass {} for all`;
     throw new KvError('too-large', message, { reason: 'operation-count' });
   };
-  await session.order.deleteRanges([range], options, () => persist(table, read, options, { required }));
+  await session.order.deleteRanges([range], options, async () => {
+    await table.boundTypes?.checkDeletion(session, bounds, range, options);
+    return persist(table, read, options, { required });
+  });
   return changes.length;
 }

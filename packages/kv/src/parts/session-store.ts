@@ -5,7 +5,7 @@ import { json } from '../codecs/json.ts';
 import type { Codec } from '../codecs/codec.ts';
 import { text } from '../codecs/text.ts';
 import { dateAt, unixMsOf } from '../date.ts';
-import type { Duration } from '../duration.ts';
+import { type Duration, toMs } from '../duration.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import { synchronous, warnIfRejected } from '../promises.ts';
 import type { Prefix, Space } from '../space.ts';
@@ -71,6 +71,8 @@ export function sessionStore<S extends object>(
     throw new TypeError('sessionStore: pass the express-session module first, as in sessionStore(session, kv)');
   const sessions = kv.space(prefix, sessionCodec);
   const ns = namespaceOf(sessions);
+  // A date would end all sessions at once.
+  toMs(ttl, 'ttl');
   const defaultExpiry = toExpiry(ttl, 'wall');
 
   /** Returns undefined if the cookie has expired. The TTL is relative, so that the application's clock does not matter. */

@@ -70,6 +70,7 @@ function listRange<V, K, T>(
       const scanned = { limit: onUnreadable === undefined ? limit : undefined, reverse, at, signal };
       return scanRows(ns.session, range, scanned, method === 'keys');
     },
+    checkBounds: ns.boundTypes && ((found) => ns.boundTypes?.checkRead(ns.session, options, options, found)),
     decode,
   });
 }
@@ -81,6 +82,8 @@ export interface Source<R extends { readonly key: Uint8Array }, T> {
   /** Validates the options, and returns their range, or undefined if it is empty. */
   range(): Range | undefined;
   scan(range: Range, isDescending: boolean): AsyncIterable<Chunk<R>>;
+  /** Checks the types of the bounds after a chunk was read, whose first key is `found`. */
+  readonly checkBounds?: ((found: Uint8Array | undefined) => Promise<void> | undefined) | undefined;
   readonly decode: (row: R) => T | typeof SKIPPED;
 }
 
@@ -106,6 +109,8 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
     let remaining = limitOf(options);
     if (range === undefined || remaining === 0) return;
     for await (const { pairs } of source.scan(range, options.reverse ?? false)) {
+      const checking = source.checkBounds?.(pairs[0]?.key);
+      if (checking !== undefined) await checking;
       for (const pair of pairs) {
         const row = decodeOrSkip(session, decode, pair, options);
         if (row === SKIPPED) continue;
@@ -119,6 +124,8 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
     const taken: Taken<T> = { items: [], revision: 0 };
     if (range === undefined || limit === 0) return taken;
     for await (const { pairs, revision, more } of source.scan(range, isDescending)) {
+      const checking = source.checkBounds?.(pairs[0]?.key);
+      if (checking !== undefined) await checking;
       taken.revision = revision;
       for (const pair of pairs) {
         const row = decodeOrSkip(session, decode, pair, options);
@@ -180,7 +187,9 @@ export async function count<V, K>(ns: Namespace<V, K>, options: CountOptions<K>)
   const range = ns.range(options);
   if (range === undefined) return 0;
   const request = { rangeEnd: range.rangeEnd, countOnly: true, revision: at === undefined ? 0 : checkRevision(at) };
-  return (await session.read(options, (signal) => session.client.get(range.key, { ...request, ...signal }))).count;
+  const response = await session.read(options, (signal) => session.client.get(range.key, { ...request, ...signal }));
+  await ns.boundTypes?.checkRead(session, options, options);
+  return response.count;
 }
 
 /** The result of one request of a scan. */

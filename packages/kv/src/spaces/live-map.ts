@@ -37,6 +37,7 @@ export async function live<V, K>(ns: Namespace<V, K>, options: Bounds<K> & Call)
   const map = new LiveMap(ns, range, bounds);
   try {
     await map.reload({ signal });
+    await ns.boundTypes?.checkRead(ns.session, bounds, { signal });
   } catch (error) {
     await map[Symbol.asyncDispose]();
     throw error;
@@ -169,7 +170,8 @@ class LiveMap<V, K> implements Live<K, V> {
   }
 
   /** Reads the store's revision, then requests progress notifications until the watch has reached it. */
-  async sync({ signal }: Call = {}): Promise<void> {
+  async sync(options: Call = {}): Promise<void> {
+    const { signal } = checkOptions('sync', options, { signal: true });
     const { session } = this.#ns;
     const throwIfStopped = (): void => {
       session.throwIfStopped(signal);
@@ -207,6 +209,7 @@ class LiveMap<V, K> implements Live<K, V> {
   }
 
   changes(options: Call = {}): AsyncGenerator<K, void, undefined> {
+    checkOptions('changes', options, { signal: true });
     return interruptible(this, (ended) => this.#changes(options, ended));
   }
 

@@ -1,5 +1,5 @@
 // Reads by key: `Space.get`, `getMany` and `entry`.
-import { copyOut } from '@distrokv/base';
+import { copyOut, typeNameOf } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, type keyspb, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import { dateAt } from '../date.ts';
 import { KvError, orRolledBack } from '../errors.ts';
@@ -43,7 +43,9 @@ function getFromServer<V, K>(ns: Namespace<V, K>, key: K, options: ReadOptions):
 
 export async function getMany<V, K>(ns: Namespace<V, K>, keys: Iterable<K>, options: ReadOptions): Promise<(V | undefined)[]> {
   const { at } = checkOptions('getMany', options, READ_OPTIONS);
-  if (typeof keys === 'string') throw new TypeError('getMany: expected an array of keys, got a string');
+  // `Array.from` makes a key of each character of a string, and no keys of anything else.
+  if (typeof keys !== 'object' || !(Symbol.iterator in Object(keys)))
+    throw new TypeError(`getMany: expected an array of keys, got ${typeof keys === 'string' ? 'a string' : typeNameOf(keys)}`);
   const wanted = Array.from(keys);
   const mayPeek = at === undefined && wanted.length <= MAX_PEEKED_KEYS && ++ns.session.getManyCalls % CALLS_PER_REQUEST !== 0;
   const peeked = mayPeek ? peekAll(ns, wanted, options) : undefined;

@@ -1,5 +1,6 @@
 // `Space.watch`: a typed stream of changes. The watch starts at the call rather than at the first iteration, so no
 // change in between is missed.
+import { is } from '@distrokv/base';
 import { interruptible } from '@distrokv/client';
 import type { etcdserverpb } from '@distrokv/proto';
 import { KvError, asKvError } from '../errors.ts';
@@ -10,11 +11,11 @@ import type { Call } from '../call.ts';
 import type { Bounds, Change, Watch } from '../space.ts';
 import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
 
-export type WatchOptions<K> = { readonly key?: K | undefined; readonly from?: number | undefined } & Bounds<K> & Call;
+export type WatchOptions<K> = { readonly key?: K; readonly from?: number | undefined } & Bounds<K> & Call;
 
 type Source = AsyncGenerator<etcdserverpb.WatchResponse, void, undefined>;
 
-const WATCH_OPTIONS: OptionNames<WatchOptions<unknown>> = { key: true, from: true, ...BOUND_OPTIONS, signal: true };
+const WATCH_OPTIONS: OptionNames<WatchOptions<unknown>> = { key: is.selector(), from: true, ...BOUND_OPTIONS, signal: true };
 const DELETE = 1;
 /** The event loop runs between the changes of one revision only if it has more than this many, as a large `clear` can. */
 const CHANGES_PER_TURN = 5000;
@@ -26,20 +27,24 @@ export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watc
   const { signal } = options;
   session.throwIfNotAccepting(signal);
   const scope = new CancelScope(session.env.timers, session.closed, signal);
-  const ready = Promise.withResolvers<number>();
+  const created = Promise.withResolvers<number>();
+  const checkBounds = (found?: Uint8Array): Promise<void> | undefined =>
+    ns.boundTypes?.checkRead(session, options, { signal: scope.signal }, found);
+  const ready =
+    ns.boundTypes === undefined ? created.promise : created.promise.then((revision) => checkBounds()?.then(() => revision) ?? revision);
   const source = session.client.watch(key, {
     rangeEnd,
     ...start,
-    onCreated: (revision) => ready.resolve(revision),
+    onCreated: (revision) => created.resolve(revision),
     signal: scope.signal,
   });
   const first = source.next();
   first.then(
-    ({ done }) => done === true && ready.reject(new KvError('cancelled', 'the watch was cancelled before it was established')),
-    (error: unknown) => ready.reject(asKvError(error, session.limitRemedies)),
+    ({ done }) => done === true && created.reject(new KvError('cancelled', 'the watch was cancelled before it was established')),
+    (error: unknown) => created.reject(asKvError(error, session.limitRemedies)),
   );
   // The caller need not await `ready`. The process stays alive until it settles.
-  session.keepProcessAlive(() => ready.promise).catch(() => undefined);
+  session.keepProcessAlive(() => ready).catch(() => undefined);
   const end = (): void => {
     scope.abortAfter(0);
     scope[Symbol.dispose]();
@@ -47,9 +52,9 @@ export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watc
   };
   const changes = interruptible(session, (ended) => {
     ended.addEventListener('abort', end);
-    return read(ns, { source, first, signal, end });
+    return read(ns, { source, first, signal, end, checkBounds, checked: ns.boundTypes && ready });
   });
-  return handleOf(ready.promise, changes);
+  return handleOf(ready, changes);
 }
 
 /** Only the handle may refer to `changes`, so that a watch that nobody can read is garbage collected, and ends. */
@@ -60,8 +65,7 @@ function handleOf<C>(ready: Promise<number>, changes: AsyncGenerator<C, void, un
   return { ready, [Symbol.asyncIterator]: iterator, [Symbol.asyncDispose]: async () => void changes.return().catch(() => undefined) };
 }
 
-function watchedRange<V, K>(ns: Namespace<V, K>, { key, prefix, gt, gte, lt, lte }: WatchOptions<K>): Range {
-  const bounds = { prefix, gt, gte, lt, lte };
+function watchedRange<V, K>(ns: Namespace<V, K>, { key, from: _from, signal: _signal, ...bounds }: WatchOptions<K>): Range {
   if (key !== undefined && Object.values(bounds).some((bound) => bound !== undefined))
     throw new TypeError('watch: specify either a key or bounds, not both');
   const range = key === undefined ? ns.range(bounds) : singleKeyRange(ns.encodeKey(key));
@@ -80,18 +84,29 @@ interface ActiveWatch {
   readonly first: ReturnType<Source['next']>;
   readonly signal: AbortSignal | undefined;
   readonly end: () => void;
+  /** A space that was empty at first shows the type of its keys only with an event. */
+  readonly checkBounds: (found: Uint8Array | undefined) => Promise<void> | undefined;
+  /** Settles when the bounds have been compared with the stored keys, if that is needed. */
+  readonly checked: Promise<unknown> | undefined;
 }
 
 async function* read<V, K>(
   ns: Namespace<V, K>,
-  { source, first, signal, end }: ActiveWatch,
+  { source, first, signal, end, checkBounds, checked }: ActiveWatch,
 ): AsyncGenerator<Change<K, V>, void, undefined> {
   const { session } = ns;
+  // Any other failure also ends the stream, or makes the first event repeat the check.
+  const throwIfWrongBound = (error: unknown): void => {
+    if (error instanceof TypeError) throw error;
+  };
   try {
+    if (checked !== undefined) await checked.catch(throwIfWrongBound);
     // A loop that is waiting for an event keeps the process alive.
     for (let next = first; ; next = source.next()) {
       const { value } = await session.keepProcessAlive(() => next);
       if (value === undefined) break;
+      const checking = value.events.length > 0 ? checkBounds(value.events[0]?.kv?.key) : undefined;
+      if (checking !== undefined) await checking;
       for (const [i, event] of value.events.entries()) {
         const isLargeRevision =
           i > 0 && i % CHANGES_PER_TURN === 0 && value.events[i - CHANGES_PER_TURN]?.kv?.modRevision === event.kv?.modRevision;

@@ -139,9 +139,10 @@ export function conditionsOfDelete(key: Uint8Array, options: { readonly ifRevisi
 export function checkClear<K>(bounds: Bounds<K>, options: Guard, names: OptionNames<Bounds<K>> = BOUND_OPTIONS): void {
   if (typeof bounds !== 'object' || bounds === null || Array.isArray(bounds))
     throw new TypeError('clear: expected bounds, or {} for all keys');
-  for (const [name, bound] of Object.entries(checkOptions('clear', bounds, names))) {
+  for (const [name, bound] of Object.entries(bounds)) {
     if (bound === undefined) throw new TypeError(`clear: ${name} is undefined; omit it to clear without that bound`);
   }
+  checkOptions('clear', bounds, names);
   checkOptions('clear', options, GUARD_OPTIONS);
 }
 
@@ -153,6 +154,7 @@ export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, option
   const conditions = claimConditions(options.holding);
   const [deleted, ordered] = [companions?.deleted.range(bounds), companions?.ordered.range(bounds)];
   return session.order.deleteRanges(ordered ? [range, ordered] : [range], options, async () => {
+    if (ns.boundTypes !== undefined) await ns.boundTypes.checkDeletion(session, bounds, range, options);
     const further = companions && deleted ? await companions.checkClear(range, deleted, options) : [];
     return deleteRange(session, [...conditions, ...further], range, deleted, options);
   });

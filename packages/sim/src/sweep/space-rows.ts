@@ -243,7 +243,7 @@ export const LIVE_ROWS: RowsOf<Live<string, string>, keyof ReadonlyMap<string, s
       const stop = new AbortController();
       // The loop makes no request of its own, so it meets the failures of `sync`.
       const first = live
-        .changes(stop)
+        .changes({ signal: stop.signal })
         [Symbol.asyncIterator]()
         .next()
         .catch(() => undefined);

@@ -1,0 +1,152 @@
+// Crosses every call that takes bounds with every pair of types, one of the keys and one of the bound.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  type Bounds,
+  type Index,
+  type ListOptions,
+  type PagedListing,
+  type Space,
+  type Store,
+  type TuplePart,
+  indexed,
+  json,
+  text,
+  tuple,
+} from '@distrokv/kv';
+import { setUp } from '../test-support/store-fixture.ts';
+import { isSampled } from '../test-support/tier.ts';
+
+/** For each type, a low and a high value. */
+const TYPES: readonly (readonly [TuplePart, TuplePart])[] = [
+  [Uint8Array.of(1), Uint8Array.of(2)],
+  ['a', 'b'],
+  [-1n, 2n ** 80n],
+  [-1, 2],
+  [false, true],
+];
+const WRONG_TYPE = { name: 'TypeError', message: /bound \w+ is an? \w+, but the keys have an? \w+ there; pass a bound of that type/ };
+
+type Key = TuplePart[];
+interface Target {
+  count(bounds: Bounds<Key>): Promise<number>;
+  list(options: ListOptions<Key>): PagedListing<unknown>;
+}
+/** Returns how many records the call has found. */
+type Read = (bounds: Bounds<Key>) => Promise<number>;
+
+function readsOf(target: Target, inTransaction: Read): Record<string, Read> {
+  return {
+    count: (bounds) => target.count(bounds),
+    list: async (bounds) => (await target.list(bounds).toArray()).length,
+    loop: async (bounds) => (await Array.fromAsync(target.list({ ...bounds, reverse: true }))).length,
+    page: async (bounds) => (await target.list({ ...bounds, limit: 5 }).page()).items.length,
+    inTransaction,
+  };
+}
+
+function readsOfSpace(space: Space<string, Key>): Record<string, Read> {
+  return {
+    ...readsOf({ count: (bounds) => space.count(bounds), list: (options) => space.list(options) }, (bounds) =>
+      space.transaction(async (tx) => (await tx.list(bounds)).length),
+    ),
+    keys: async (bounds) => (await space.keys(bounds).toArray()).length,
+    async live(bounds) {
+      await using live = await space.live(bounds);
+      return live.size;
+    },
+    async watch(bounds) {
+      await using watch = space.watch({ ...bounds, from: 1 });
+      for await (const _ of watch) break;
+      return 1;
+    },
+  };
+}
+
+interface Subject {
+  readonly reads: Record<string, Read>;
+  readonly clear: Read;
+}
+
+/** Each stores the keys under a new prefix. */
+const SUBJECTS: Record<string, (kv: Store, prefix: `${string}/`, keys: readonly Key[]) => Promise<Subject>> = {
+  async 'a space'(kv, prefix, keys) {
+    const space = kv.space(prefix, text, tuple<Key>());
+    await space.setMany(keys.map((key) => [key, '']));
+    return { reads: readsOfSpace(space), clear: (bounds) => space.clear(bounds) };
+  },
+  async 'an indexed space'(kv, prefix, keys) {
+    const space = indexed(kv.space(prefix, text, tuple<Key>()), { version: 1, indexes: {} });
+    await space.migrate();
+    await space.setMany(keys.map((key) => [key, '']));
+    return { reads: {}, clear: (bounds) => space.clear(bounds) };
+  },
+  async 'an index'(kv, prefix, keys) {
+    const table = indexed(kv.space(prefix, text), { version: 1, indexes: { at: { key: (value) => keys[Number(value)] as [TuplePart] } } });
+    await table.migrate();
+    await table.setMany(keys.map((_, i) => [`${i}`, `${i}`]));
+    const index = table.by.at as Index<string, string, Key>;
+    const reads = readsOf(index, (bounds) => table.transaction(async (tx) => (await tx.by.at.list(bounds as object)).length));
+    return { reads, clear: (bounds) => index.clear(bounds) };
+  },
+};
+
+for (const [name, create] of Object.entries(SUBJECTS)) {
+  test(`${name} refuses a bound of another type than its keys, in any part`, async (t) => {
+    const { kv } = await setUp(t);
+    for (const [i, [low, high]] of TYPES.entries()) {
+      if (isSampled && i !== 1) continue;
+      const head = i % 2 === 0 ? [] : ['room'];
+      const { reads, clear } = await create(kv, `s${i}/`, [[...head, low], [...head, high]]); // prettier-ignore
+      for (const [method, call] of Object.entries({ ...reads, clear })) {
+        for (const [j, [other]] of TYPES.entries()) {
+          const bound = (['lt', 'gt', 'lte', 'gte'] as const)[(i + j) % 4] as string;
+          if (j !== i) await assert.rejects(call({ [bound]: [...head, other] }), WRONG_TYPE, `${method}, ${i}, ${j}`);
+        }
+        assert.equal(await call({ lt: [...head, high] }), 1, `${method}, ${i}`);
+      }
+    }
+  });
+
+  test(`${name} with keys of several types is read in their order, and cleared within one type`, async (t) => {
+    const { kv } = await setUp(t);
+    const { reads, clear } = await create(kv, 's/', [['a'], [1], [2]]);
+    for (const [method, read] of Object.entries(reads)) if (method !== 'watch') assert.equal(await read({ lt: [2] }), 2, method);
+    await assert.rejects(clear({ lt: [2] }), { name: 'TypeError', message: /some keys in the range have a string.*Bound both ends/ });
+    assert.equal(await clear({ gte: [-Infinity], lt: [2] }), 1);
+  });
+}
+
+test('a date does not clear an index whose dates JSON has turned into strings, even beside a write', async (t) => {
+  const { kv, now } = await setUp(t);
+  const bookings = indexed(kv.space('bookings/', json()), {
+    version: 1,
+    indexes: { end: { key: (booking) => (booking as { end: Date | string }).end } },
+  });
+  await bookings.migrate();
+  await bookings.setMany([-1000, 1000].map((ms) => [`${ms}`, { end: new Date(now() + ms) }]));
+  const clearing = assert.rejects(bookings.by.end.clear({ lt: new Date(now()) }), { name: 'TypeError', message: /toISOString/ });
+  await Promise.all([clearing, bookings.touch('1000', '1h')]);
+  assert.equal(await bookings.by.end.clear({ lt: new Date(now()).toISOString() }), 1);
+  assert.deepEqual(await bookings.keys().toArray(), ['1000']);
+});
+
+test('a watch of an empty space refuses its bound at the first event of another type', async (t) => {
+  const space = (await setUp(t)).kv.space('s/', text, tuple<Key>());
+  await using watch = space.watch({ lt: [5] });
+  await watch.ready;
+  await space.set(['7'], '');
+  await assert.rejects(watch[Symbol.asyncIterator]().next(), WRONG_TYPE);
+});
+
+test('a read makes no further request once a key has had the types of its bound', async (t) => {
+  let requests = 0;
+  const { kv } = await setUp(t, (_path, send) => (requests++, send()));
+  const space = kv.space('s/', text, tuple<Key>());
+  await space.set(['room', 1], '');
+  requests = 0;
+  await space.list({ gt: ['room', 0] }).toArray();
+  await space.list({ gt: ['room', 1] }).toArray();
+  await space.count({ lt: ['room', 1] });
+  assert.equal(requests, 3);
+});
