@@ -58,23 +58,7 @@ export interface AuthClient extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/**
- * Creates a client that manages users and roles. It connects lazily, on the first call.
- *
- * @throws {@link ClientError} `invalid-endpoint` if an endpoint is malformed or the list is empty.
- * @example
- * ```ts
- * import { createAuthClient } from 'distrokv';
- *
- * const auth = createAuthClient({ endpoints: ['127.0.0.1:2379'] });
- * await auth.addUser('root', 'secret');
- * await auth.grantRole('root', 'root');
- * await auth.addRole('app');
- * await auth.grant('app', 'readwrite', 'app/', { prefix: true });
- * await auth.enable();
- * await auth.close();
- * ```
- */
+/** Creates a client that manages users and roles. */
 export function createAuthClient(options: PoolOptions): AuthClient {
   const pool = new Pool(options);
   const { methods: auth } = pb.Auth;

@@ -12,11 +12,7 @@ export interface DowngradeOptions extends PoolOptions {
 
 const actions = { validate: pb.DowngradeAction.VALIDATE, enable: pb.DowngradeAction.ENABLE, cancel: pb.DowngradeAction.CANCEL } as const;
 
-/**
- * Validates, starts or cancels a cluster downgrade, like `etcdctl downgrade`. It uses a temporary connection.
- *
- * @throws {@link ClientError} `refused` if the server rejects the request.
- */
+/** Validates, starts or cancels a cluster downgrade, on a temporary connection. */
 export async function downgrade({ action, version = '', ...options }: DowngradeOptions): Promise<pb.DowngradeResponse> {
   using pool = new Pool(options);
   return await pool.call(pb.Maintenance.methods.downgrade, { action: actions[action], version }, 'write');

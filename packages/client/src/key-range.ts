@@ -33,17 +33,7 @@ export function toBytes(from: BytesLike): Uint8Array {
 /** In the etcd API, a single zero byte means "no upper bound" as a range end, and is the smallest possible key. */
 const ZERO: Uint8Array = Uint8Array.of(0);
 
-/**
- * Converts a key and a selection into the `key` and `rangeEnd` fields of an etcd request. Use it to build the
- * operations of a transaction.
- *
- * @example
- * ```ts
- * import { etcdserverpb, keyRange } from 'distrokv';
- *
- * const request = etcdserverpb.RangeRequest.create(keyRange('users/', { prefix: true }));
- * ```
- */
+/** Converts a key and a selection into the `key` and `rangeEnd` fields of an etcd request. */
 export function keyRange(key: BytesLike, selection: KeySelection): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
   const start = toBytes(key);
   if (selection.fromKey) return { key: start.length === 0 ? ZERO : start, rangeEnd: ZERO };

@@ -16,19 +16,7 @@ export interface KvServiceClient extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/**
- * Creates a client for the legacy KVService API. It connects lazily, on the first call.
- *
- * @throws {@link ClientError} `invalid-endpoint` if an endpoint is malformed or the list is empty.
- * @example
- * ```ts
- * import { createKvServiceClient } from 'distrokv';
- *
- * const client = createKvServiceClient({ endpoints: ['127.0.0.1:2379'] });
- * await client.put('city', 'Cologne');
- * await client.close();
- * ```
- */
+/** Creates a client for the legacy KVService API. */
 export function createKvServiceClient(options: PoolOptions): KvServiceClient {
   const pool = new Pool(options);
   const { methods } = kvservice.KVService;

@@ -3,7 +3,7 @@
 //
 // A lease cannot stop a paused holder from acting after it has lost the lock. The key's create revision is therefore
 // exposed as a fencing token.
-import { quote } from '@distrokv/base';
+import { checkArgument, is, quote } from '@distrokv/base';
 import {
   type Contenders,
   type Waiter,
@@ -155,6 +155,7 @@ function createLeadership(pool: Pool, { key, revision }: Waiter, lease: Lease, s
     release: () => lease.revoke(),
     [Symbol.asyncDispose]: () => lease.revoke(),
     async proclaim(next) {
+      checkArgument('proclaim', next, is.stringOrBytes);
       const request = ifQueued({ key, revision }, put(key, toBytes(next), lease.id));
       const { succeeded } = await pool.call(pb.KV.methods.txn, request, 'write');
       if (!succeeded) throw new ClientError('lost', 'cannot proclaim: this client is no longer the leader');

@@ -10,14 +10,7 @@ export interface MoveLeaderOptions extends PoolOptions {
   readonly to: bigint;
 }
 
-/**
- * Transfers Raft leadership to another member, like `etcdctl move-leader`. The current leader must be one of
- * `endpoints`.
- *
- * @returns The ID of the previous leader.
- * @throws {@link ClientError} `refused` if every endpoint responds and none is the leader, or if the leader rejects the
- * transfer.
- */
+/** Transfers Raft leadership, and returns the ID of the previous leader, which must be one of `endpoints`. */
 export async function moveLeader({ to, ...options }: MoveLeaderOptions): Promise<bigint> {
   using pool = new Pool(options);
   const { status, moveLeader: move } = pb.Maintenance.methods;

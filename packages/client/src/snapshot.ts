@@ -9,24 +9,7 @@ export interface SnapshotOptions extends PoolOptions {
   readonly signal?: AbortSignal;
 }
 
-/**
- * Streams an etcd snapshot from one member, like `etcdctl snapshot save`. Concatenate the `blob` of each chunk to get
- * the file.
- *
- * `remainingBytes` counts the bytes after a chunk, excluding the hash in the final chunk. The first chunk can take a
- * long time, and the transfer has no timeout.
- *
- * @throws {@link ClientError} if the transfer fails. It cannot be resumed, so discard the partial file.
- * @example
- * ```ts
- * import { open } from 'node:fs/promises';
- * import { snapshot } from 'distrokv';
- *
- * const file = await open('backup.db', 'w');
- * for await (const { blob } of snapshot({ endpoints: ['127.0.0.1:2379'] })) await file.appendFile(blob);
- * await file.close();
- * ```
- */
+/** Streams an etcd snapshot from one member, without a timeout. */
 export async function* snapshot({ signal, ...options }: SnapshotOptions): AsyncGenerator<pb.SnapshotResponse, void, undefined> {
   using pool = new Pool(options);
   yield* streamSnapshot(pool, signal ? { signal } : {}, false);

@@ -4,25 +4,13 @@ import { usage } from '@distrokv/proto';
 import { type BytesLike, toBytes } from './key-range.ts';
 import { type CallOptions, Pool, type PoolOptions } from './pool.ts';
 
-/**
- * Returns a breakdown of one member's memory usage. It uses a temporary connection.
- *
- * @param endpoint - The member to query, one of `options.endpoints`.
- * @throws {@link ClientError} `unreachable` or `no-answer` if the member does not respond, or `refused` if the server
- * is etcd.
- */
+/** Returns a breakdown of one member's memory usage, on a temporary connection. */
 export async function memoryOf(endpoint: string, options: PoolOptions): Promise<usage.MemoryResponse> {
   using pool = new Pool(options);
   return await pool.callOne(endpoint, usage.Usage.methods.memory, {}, 'read', {});
 }
 
-/**
- * Returns an estimate of the live data and the history in one member's store, and its quota. It uses a temporary
- * connection.
- *
- * @param endpoint - The member to query, one of `options.endpoints`.
- * @throws {@link ClientError} as for {@link memoryOf}.
- */
+/** Returns an estimate of the live data and the history in one member's store, on a temporary connection. */
 export async function storageOf(endpoint: string, options: PoolOptions): Promise<usage.StorageResponse> {
   using pool = new Pool(options);
   return await pool.callOne(endpoint, usage.Usage.methods.storage, {}, 'read', {});
