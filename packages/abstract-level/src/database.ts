@@ -1,10 +1,11 @@
 // An abstract-level database backed by the LSM storage engine. The `AbstractLevel` base class provides what all Level
 // databases share: encodings, sublevels, hooks, events and deferred open. This class implements the underscore-prefixed
 // methods that the base class calls, whose keys and values are already encoded as bytes.
-import { compareBytes } from '@distrokv/base';
+import { checkArgument, compareBytes, is } from '@distrokv/base';
 import { type Env, createNodeEnv } from '@distrokv/env';
 import { type Engine, type EngineOptions, type Keyspace, LsmError, type RepairReport, openEngine } from '@distrokv/lsm';
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
+import { MAINTENANCE_OPTIONS, checkConstructorOptions, checkRanges } from './checks.ts';
 import { asLevelError, destroy, repair } from './maintenance.ts';
 import { DistroIterator, type IteratorOptions } from './iterator.ts';
 import { type Range, boundsOf, rangeOf } from './range.ts';
@@ -112,9 +113,12 @@ export class DistroLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
    * @param location - A directory dedicated to this database. It is created unless `createIfMissing` is `false`.
    */
   constructor(location: string, options: DistroLevelOptions<K, V> = {}) {
+    checkArgument('DistroLevel: the location', location, is.string);
+    checkConstructorOptions(options);
     // The base class passes its options on to hooks, so the engine's options are left out.
     const { env = createNodeEnv(), sync = true, memoryLimitBytes, memtableBytes, ...baseOptions } = options;
     super(MANIFEST, baseOptions);
+    checkRanges(this);
     this.location = location;
     this.#env = env;
     this.#settings = {
@@ -131,8 +135,9 @@ export class DistroLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
    * @throws An error with the code `LEVEL_LOCKED` if the database is open.
    * @throws `LsmError` `invalid` if the directory holds a different kind of database.
    */
-  static async destroy(location: string, { env = createNodeEnv() }: { readonly env?: Env } = {}): Promise<void> {
-    await destroy(env, location);
+  static async destroy(location: string, options: { readonly env?: Env } = {}): Promise<void> {
+    checkArgument('destroy', options, MAINTENANCE_OPTIONS);
+    await destroy(options.env ?? createNodeEnv(), location);
   }
 
   /**
@@ -150,8 +155,9 @@ export class DistroLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
    * console.log(`${faults.length} faults, ${lostBlocks} blocks lost`);
    * ```
    */
-  static async repair(location: string, { env = createNodeEnv() }: { readonly env?: Env } = {}): Promise<RepairReport> {
-    return repair(env, location);
+  static async repair(location: string, options: { readonly env?: Env } = {}): Promise<RepairReport> {
+    checkArgument('repair', options, MAINTENANCE_OPTIONS);
+    return repair(options.env ?? createNodeEnv(), location);
   }
 
   /**

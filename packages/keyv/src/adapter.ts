@@ -1,6 +1,7 @@
 // A storage adapter for Keyv. It implements only the required methods, and leaves the rest to Keyv's fallbacks, which
 // are more precise: for example, Keyv checks the expiry time stored in each value.
-import { type Prefix, type Space, type Store, text } from '@distrokv/kv';
+import { checkArgument, is } from '@distrokv/base';
+import { type Prefix, type Space, type Store, checkOptions, text } from '@distrokv/kv';
 
 /** A TTL of more than a century counts as none. A store accepts at most 285 years. */
 const MAX_TTL_MS = 100 * 365 * 86_400_000;
@@ -37,7 +38,8 @@ export class DistroKeyv {
   namespace?: string;
   readonly #values: Space<string>;
 
-  constructor(store: Pick<Store, 'space'>, { prefix = 'keyv/' }: DistroKeyvOptions = {}) {
+  constructor(store: Pick<Store, 'space'>, options: DistroKeyvOptions = {}) {
+    const { prefix = 'keyv/' } = checkOptions('DistroKeyv', options, { prefix: true });
     this.#values = store.space(prefix, text);
   }
 
@@ -55,6 +57,7 @@ export class DistroKeyv {
    */
   async set(key: string, value: string, ttl?: number): Promise<boolean> {
     if (typeof value !== 'string') throw new TypeError('DistroKeyv stores only strings: do not disable serialization in Keyv');
+    checkArgument('set: ttl, in milliseconds', ttl, is.optional(is.number));
     const [stored, bare] = this.#keysFor(key);
     const expires = ttl !== undefined && ttl !== 0 && ttl <= MAX_TTL_MS;
     const options = expires ? { ttl: `${Math.max(1, Math.ceil(ttl))}ms` as const } : {};
@@ -98,5 +101,6 @@ export class DistroKeyv {
 
 /** Returns the bounds of the keys that start with `namespace:` or `namespace;`. In ASCII, `:`, `;` and `<` are adjacent. */
 function keysOf(namespace: string | undefined): { readonly gte?: string; readonly lt?: string } {
+  checkArgument('namespace', namespace, is.optional(is.string));
   return namespace === undefined ? {} : { gte: `${namespace}:`, lt: `${namespace}<` };
 }

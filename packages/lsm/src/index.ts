@@ -3,5 +3,6 @@ export * from './published.ts';
 export type { VersionedEntry } from './api/write.ts';
 export { isStoreFile } from './file-names.ts';
 export { hashKey } from './keys/bloom.ts';
+export { openEngine } from './open.ts';
 export { fenceStore } from './recovery.ts';
 export { summarizeManifest, verifyFile } from './store-files.ts';

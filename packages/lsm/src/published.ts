@@ -36,8 +36,7 @@ export type {
 export { CorruptError, LsmError, type LsmErrorCode, isShortage } from './errors.ts';
 export { type DumpedPiece, dumpFile } from './tools/dump.ts';
 export { type LevelSummary, type StoreSummary, type UnreadableTable, inspectStore } from './tools/inspect.ts';
-export { openEngine } from './open.ts';
-export { type OpenOptions, open } from './open-with-defaults.ts';
+export { type OpenOptions, open, openEngine } from './open-with-defaults.ts';
 /** `openEngine`, `verifyStore` and the other tools take an `Env`, which `createNodeEnv` provides. */
 export { type Env, type Logger, FsError, createNodeEnv } from '@distrokv/env';
 export { type TableFile, type TableFileOptions, TableFileWriter } from './table/table-file.ts';

@@ -1,7 +1,7 @@
 // A driver for unstorage. It maps the colons in item keys to slashes, so that items appear in folders, and stores
 // values as raw bytes.
-import { fromUtf8, utf8 } from '@distrokv/base';
-import { type Prefix, type Space, type Store, bytes } from '@distrokv/kv';
+import { checkArgument, fromUtf8, is, utf8 } from '@distrokv/base';
+import { type Prefix, type Space, type Store, bytes, checkOptions } from '@distrokv/kv';
 import { type OnChange, watchItems } from './changes.ts';
 
 /** A TTL of more than a century counts as none. A store accepts at most 285 years. */
@@ -53,8 +53,8 @@ export interface DistroDriver {
   /** Deletes the items under `base`, or all items. Keys outside the driver's prefix are never touched. */
   clear(base?: string): Promise<void>;
   /**
-   * Reports changes made from now on by any process, and resolves to a function that stops the watch. Changes that are
-   * compacted while the watch is disconnected are skipped.
+   * Reports changes made from now on by any process, and resolves to a function that stops the watch. If the watch fails,
+   * as it does when it has missed changes that were then compacted, its `KvError` becomes an unhandled rejection.
    */
   watch(callback: OnChange): Promise<() => Promise<void>>;
   /** Stops all watches. The store stays open. */
@@ -75,10 +75,15 @@ export interface DistroDriver {
  * await storage.setItem('users:ada', { name: 'Ada' }, { ttl: 3600 });
  * ```
  */
-export function distroDriver({ store, prefix = 'unstorage/' }: DistroDriverOptions): DistroDriver {
+export function distroDriver(options: DistroDriverOptions): DistroDriver {
+  const { store, prefix = 'unstorage/' } = checkOptions('distroDriver', options, { store: true, prefix: true });
   const items = store.space(prefix, bytes);
   const watches = new Set<() => Promise<void>>();
-  const set = async (key: string, value: Uint8Array, { ttl }: ItemOptions = {}): Promise<void> => {
+  const set = async (key: string, value: Uint8Array, itemOptions: ItemOptions = {}): Promise<void> => {
+    // unstorage passes on the options for any driver that is mounted, so other names are no mistake.
+    checkArgument('setItem: options', itemOptions, is.record);
+    const ttl = itemOptions.ttl ?? undefined;
+    checkArgument('setItem: ttl, in seconds', ttl, is.optional(is.number));
     await items.set(
       toStoreKey(key),
       value,
@@ -94,8 +99,8 @@ export function distroDriver({ store, prefix = 'unstorage/' }: DistroDriverOptio
       return value === undefined ? null : fromUtf8(value);
     },
     getItemRaw: async (key) => (await items.get(toStoreKey(key))) ?? null,
-    setItem: async (key, value, options) => set(key, bytesOf(value), options),
-    setItemRaw: async (key, value, options) => set(key, bytesOf(value), options),
+    setItem: async (key, value, itemOptions) => set(key, bytesOf(value), itemOptions),
+    setItemRaw: async (key, value, itemOptions) => set(key, bytesOf(value), itemOptions),
     removeItem: async (key) => void (await items.delete(toStoreKey(key))),
     getMeta: async (key) => {
       const { revision, expires } = await items.entry(toStoreKey(key));
@@ -108,6 +113,7 @@ export function distroDriver({ store, prefix = 'unstorage/' }: DistroDriverOptio
     },
     clear: async (base) => void (await subspace(items, folderOf(base)).clear({})),
     watch: async (callback) => {
+      checkArgument('watch', callback, is.function);
       const end = await watchItems(items, (event, key) => callback(event, toItemKey(key)));
       watches.add(end);
       return async () => {

@@ -4,7 +4,8 @@
 //
 // A `patient` iterator is non-blocking: when a block would need a disk read, the step is aborted and later resumes with
 // a seek (non-blocking-source.ts).
-import { EMPTY, Slab, compareRanges, copyOut, copyRange, equalRanges, ensureCapacity, isYieldForced } from '@distrokv/base';
+import { EMPTY, Slab, compareRanges, copyOut, copyRange, ensureCapacity, equalRanges, is, isYieldForced } from '@distrokv/base';
+import { checkInput } from '../api/checks.ts';
 import type { Entry, KeyIterator } from '../engine.ts';
 import { type Cursor, type RefCounted, NEWEST } from '../keys/cursor.ts';
 import { LsmError } from '../errors.ts';
@@ -261,6 +262,8 @@ export class RangeIterator implements KeyIterator {
   }
 
   nextMany(count: number, bytes: number = Infinity): Entry[] {
+    checkInput('nextMany: count', count, is.number);
+    checkInput('nextMany: bytes', bytes, is.number);
     const entries: Entry[] = [];
     for (let remainingBytes = bytes; entries.length < count && remainingBytes > 0 && this.next();) {
       const entry = this.copy();

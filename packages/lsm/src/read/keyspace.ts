@@ -1,6 +1,6 @@
 // Implements the public `Keyspace` interface. It validates arguments, prefixes each key with the keyspace's id, and
 // delegates to the reader.
-import { copyRange, ensureCapacity } from '@distrokv/base';
+import { copyRange, ensureCapacity, is } from '@distrokv/base';
 import { hashKey } from '../keys/bloom.ts';
 import { NEWEST } from '../keys/cursor.ts';
 import type {
@@ -17,6 +17,7 @@ import type {
   VersionsOptions,
 } from '../engine.ts';
 import { LsmError } from '../errors.ts';
+import { RANGE, SAMPLE, VERSIONS, checkInput } from '../api/checks.ts';
 import { KeyspaceState } from '../keys/keyspace-state.ts';
 import { checkBytes, keyRange } from '../keys/key-range.ts';
 import type { ReadSteps } from './non-blocking-source.ts';
@@ -107,11 +108,14 @@ export class EngineKeyspace extends KeyspaceState implements Keyspace {
   }
 
   iterator(range: RangeOptions = {}): KeyIterator {
+    checkInput('iterator', range, RANGE);
     const reader = this.#checkedReader();
     return reader.iterator(keyRange(this.id, this.#checkedAt(range.at), range), reader.checkSnapshot(range.snapshot));
   }
 
-  allVersions({ from = this.retention, to, keysOnly = false, patient = false }: VersionsOptions = {}): VersionIterator {
+  allVersions(options: VersionsOptions = {}): VersionIterator {
+    checkInput('allVersions', options, VERSIONS);
+    const { from = this.retention, to, keysOnly = false, patient = false } = options;
     return this.#checkedReader().allVersions(keyRange(this.id, this.#checkedAt(to), { keysOnly, patient }), this.#checkedAt(from));
   }
 
@@ -119,6 +123,7 @@ export class EngineKeyspace extends KeyspaceState implements Keyspace {
   count(range: RangeOptions & { readonly patient: true }): Promise<number>;
   count(range: RangeOptions): number | Promise<number>;
   count(range: RangeOptions = {}): number | Promise<number> {
+    checkInput('count', range, RANGE);
     if (range.patient === true) return this.#countNonBlocking(range);
     const keys = this.iterator({ ...range, keysOnly: true });
     let count = 0;
@@ -145,10 +150,13 @@ export class EngineKeyspace extends KeyspaceState implements Keyspace {
   }
 
   async approximateBytes(range: RangeOptions = {}): Promise<number> {
+    checkInput('approximateBytes', range, RANGE);
     return this.#checkedReader().approximateBytes(keyRange(this.id, NEWEST, range));
   }
 
   *sampleVersions(options: SampleOptions, visit: (sampled: SampledVersion) => void): ReadSteps<boolean> {
+    checkInput('sampleVersions', options, SAMPLE);
+    checkInput('sampleVersions: visit', visit, is.function);
     const { from = this.retention, to, maxBlocks, ...bounds } = options;
     if (!(maxBlocks >= 1)) throw new LsmError('invalid', `maxBlocks must be at least 1, got ${maxBlocks}`);
     const range = keyRange(this.id, this.#checkedAt(to), bounds);

@@ -1,9 +1,10 @@
 // Builds an SSTable outside an engine for later ingestion (write/ingest.ts), possibly in another process or thread. The
 // file is an ordinary table with a single keyspace, whose id in the file is always 1.
-import { EMPTY, compareRanges } from '@distrokv/base';
+import { EMPTY, compareRanges, is } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import { syncDirectoryOrFail } from '@distrokv/log-file';
 import { isAvailable } from './compression.ts';
+import { checkInput } from '../api/checks.ts';
 import type { Codec } from '../engine.ts';
 import { LsmError } from '../errors.ts';
 import type { CursorEntry } from '../keys/cursor.ts';
@@ -100,6 +101,8 @@ export class TableFileWriter {
    * @throws FsError if the file cannot be created.
    */
   static async create(options: TableFileOptions): Promise<TableFileWriter> {
+    const checks = { env: is.record, path: is.string, blockBytes: is.optional(is.number), codec: is.optional(is.string) };
+    checkInput('TableFileWriter.create', options, is.options(checks));
     const { env, path, blockBytes = 4096, codec = 'none' } = options;
     const { directory, number } = parseTableFilePath(path);
     if (!isAvailable(codec)) throw new LsmError('invalid', `codec ${codec} is not supported by this runtime`);

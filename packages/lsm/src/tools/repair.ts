@@ -8,9 +8,10 @@
 // 2. Hard-link the old files into lost/, and sync that directory.
 // 3. Rename the new manifest over the old one, if there is one.
 // 4. Unlink the other old files. If a crash leaves any, opening the store removes them.
-import { EMPTY } from '@distrokv/base';
+import { EMPTY, is } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import { type LogWriter, syncDirectoryOrFail } from '@distrokv/log-file';
+import { KEYSPACE, checkInput } from '../api/checks.ts';
 import { NEWEST } from '../keys/cursor.ts';
 import type { Fault, KeyspaceOptions, VersionMode } from '../engine.ts';
 import { LsmError } from '../errors.ts';
@@ -102,7 +103,9 @@ const BLOCK_BYTES = 4096;
  * console.log(`${report.entries} entries recovered, ${report.lostBlocks} blocks lost`);
  * ```
  */
-export async function repairStore(env: Env, directory: string, { keyspaces = [] }: RepairOptions = {}): Promise<RepairReport> {
+export async function repairStore(env: Env, directory: string, options: RepairOptions = {}): Promise<RepairReport> {
+  checkInput('repairStore', options, is.options({ keyspaces: is.optional(is.arrayOf(KEYSPACE)) }));
+  const { keyspaces = [] } = options;
   const { faults } = await verifyStore(env, directory);
   if (faults.length === 0)
     return { faults, lostDirectory: undefined, tables: 0, entries: 0, lostTables: 0, lostBlocks: 0, lostLogBytes: 0 };

@@ -2,6 +2,7 @@
 // checked from its directory. An open engine checks its live files while it continues to serve requests.
 import { compareBytes } from '@distrokv/base';
 import { type Env, Pacer } from '@distrokv/env';
+import { VERIFY, checkInput } from '../api/checks.ts';
 import { applyGroup } from '../write/batch.ts';
 import { LsmError, corrupt } from '../errors.ts';
 import type { Fault, VerifyOptions, VerifyReport } from '../engine.ts';
@@ -39,6 +40,7 @@ const MAX_OPEN_FILES = 16;
  * ```
  */
 export async function verifyStore(env: Env, directory: string, options: VerifyOptions = {}): Promise<VerifyReport> {
+  checkInput('verifyStore', options, VERIFY);
   const names = await env.fs.readDirectory(directory);
   const files = names.map((name) => parseName(name)).filter((file) => file !== undefined);
   if (!files.some(({ kind }) => kind !== 'temporary')) throw new LsmError('invalid', `${directory} does not contain a store`);

@@ -1,0 +1,68 @@
+// Refuses the arguments that abstract-level would ignore or misread, most of all those that would widen a range.
+//
+// abstract-level passes unknown options on to hooks and events, and its conformance suite demands that. So only the names that
+// mean something to other stores are refused.
+import { type Check, checkArgument, is } from '@distrokv/base';
+
+const flag = is.optional(is.boolean);
+const number = is.optional(is.number);
+const env = is.optional(is.record);
+
+export const MAINTENANCE_OPTIONS: Check = is.options({ env });
+
+const OWN_OPTIONS = { createIfMissing: flag, errorIfExists: flag, sync: flag, memoryLimitBytes: number, memtableBytes: number, env };
+/** Other stores have these options, and a caller who passes one relies on it. */
+const FOREIGN_OPTIONS = ['prefix', 'ttl', 'readOnly', 'encoding'];
+
+export function checkConstructorOptions(options: object): void {
+  checkArgument('DistroLevel: the options', options, is.record);
+  for (const [name, check] of Object.entries(OWN_OPTIONS)) checkArgument(`DistroLevel: ${name}`, Reflect.get(options, name), check);
+  const foreign = FOREIGN_OPTIONS.find((name) => name in options);
+  if (foreign !== undefined) throw new TypeError(`DistroLevel: unknown option ${foreign}; remove it, because it would have no effect`);
+}
+
+const BOUNDS = ['gt', 'gte', 'lt', 'lte'];
+/** Other stores, and early versions of Level, select keys with these. */
+const FOREIGN_BOUNDS = ['key', 'prefix', 'start', 'end', 'min', 'max', 'from', 'to'];
+/** These encodings take `undefined` for the text "undefined". Others, such as charwise, give it a place in their order. */
+const BUILT_IN_ENCODINGS = ['utf8', 'json', 'buffer', 'view', 'hex', 'base64'];
+
+type RangeMethod = (options?: Readonly<Record<string, unknown>>) => unknown;
+
+interface Database {
+  keyEncoding(encoding?: unknown): { readonly commonName: string };
+  sublevel: (...args: unknown[]) => object;
+}
+
+/** Makes the calls of `database` that take a range check it first. A sublevel encodes its own bounds, and so gets its own checks. */
+export function checkRanges(database: object): object {
+  const db = database as Database & Record<'clear' | 'iterator' | 'keys' | 'values', RangeMethod>;
+  for (const method of ['clear', 'iterator', 'keys', 'values'] as const) {
+    const unchecked = db[method].bind(db);
+    const checked: RangeMethod = (options) => {
+      if (options !== undefined) checkRange(db, method, options);
+      return unchecked(options);
+    };
+    db[method] = method === 'clear' ? async (options) => checked(options) : checked;
+  }
+  const sublevel = db.sublevel.bind(db);
+  db.sublevel = (...args) => checkRanges(sublevel(...args));
+  return database;
+}
+
+function checkRange(db: Database, method: string, options: Readonly<Record<string, unknown>>): void {
+  checkArgument(`${method}: the options`, options, is.record);
+  checkArgument(`${method}: limit`, options['limit'] ?? undefined, LIMIT);
+  for (const name in options) {
+    if (FOREIGN_BOUNDS.includes(name)) throw new TypeError(`${method}: unknown option ${name}; select keys with ${BOUNDS.join(', ')}`);
+    if (
+      options[name] === undefined &&
+      BOUNDS.includes(name) &&
+      BUILT_IN_ENCODINGS.includes(db.keyEncoding(options['keyEncoding']).commonName)
+    )
+      throw new TypeError(`${method}: ${name} is undefined; leave the option out for a range without that bound`);
+  }
+}
+
+/** abstract-level takes anything else for no limit. */
+const LIMIT = is.optional(is.accepting('an integer', (value) => Number.isInteger(value) || value === Infinity));
