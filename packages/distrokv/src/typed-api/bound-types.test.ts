@@ -141,7 +141,10 @@ test('a watch of an empty space refuses its bound at the first event of another 
 
 test('a read makes no further request once a key has had the types of its bound', async (t) => {
   let requests = 0;
-  const { kv } = await setUp(t, (_path, send) => (requests++, send()));
+  const { kv } = await setUp(t, (_path, send) => {
+    requests++;
+    return send();
+  });
   const space = kv.space('s/', text, tuple<Key>());
   await space.set(['room', 1], '');
   requests = 0;
