@@ -9,8 +9,18 @@ const kv = await open('./live-settings.distrokv', { listen: `http://${address}` 
 
 // An in-memory map that a watch keeps up to date. Read a setting each time it is needed instead of caching it.
 const settings = await kv.space('settings/', json()).live();
-const greeting = () => settings.get('greeting') ?? 'hello';
-const pause = () => settings.get('pause') ?? 1000;
+const greeting = () => setting('greeting') ?? 'hello';
+const pause = () => setting('pause') ?? 1000;
+
+/** The map throws for a value that is not valid JSON. This application then uses its default. */
+function setting(name) {
+  try {
+    return settings.get(name);
+  } catch (error) {
+    if (error.code !== 'unreadable') throw error;
+    return undefined;
+  }
+}
 
 console.log(`Change the settings from another terminal:
 
@@ -27,7 +37,7 @@ async function greet() {
   }
 }
 
-/** Reacts to each change. A value that is not valid JSON is ignored, and the map keeps the last valid one. */
+/** Reacts to each change. */
 async function logChanges() {
-  for await (const name of settings.changes()) console.log(`${name} is now:`, settings.get(name));
+  for await (const name of settings.changes()) console.log(`${name} is now:`, setting(name));
 }

@@ -236,7 +236,8 @@ for (const kind of ['distrokv', 'etcd'] as const) {
         ['set', 'unreadable', 'set'],
       );
       await live.sync();
-      assert.deepEqual([...live], [['bad', 1], ['good', 2]]); // prettier-ignore
+      for (const read of [() => live.get('bad'), () => [...live]]) assert.throws(read, unreadable);
+      assert.deepEqual([[...live.keys()], live.get('good')], [['bad', 'good'], 2]); // prettier-ignore
       assert.deepEqual(
         live.unreadable.map((error) => error.revision),
         [revision],

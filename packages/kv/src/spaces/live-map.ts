@@ -30,6 +30,29 @@ interface TrackedKey<K> {
   readonly error: KvError | undefined;
 }
 
+/** Stands in the map for a value that cannot be decoded. The last one that could be is out of date, and must not be returned. */
+class Unreadable {
+  readonly error: KvError;
+
+  constructor(error: KvError) {
+    this.error = error;
+  }
+}
+
+function orUnreadable<A>(decode: () => A): A | Unreadable {
+  try {
+    return decode();
+  } catch (error) {
+    if (!(error instanceof KvError)) throw error;
+    return new Unreadable(error);
+  }
+}
+
+function readable<V>(value: V | Unreadable): V {
+  if (value instanceof Unreadable) throw value.error;
+  return value;
+}
+
 export async function live<V, K>(ns: Namespace<V, K>, options: Bounds<K> & Call): Promise<Live<K, V>> {
   const { signal, ...bounds } = checkOptions('live', options, { ...BOUND_OPTIONS, signal: true });
   const range = ns.range(bounds);
@@ -53,7 +76,7 @@ class LiveMap<V, K> implements Live<K, V> {
   readonly #bounds: Bounds<K>;
   readonly #lifetime: CancelScope;
   readonly #source: ViewWatch;
-  readonly #content = new Map<K, V>();
+  readonly #content = new Map<K, V | Unreadable>();
   /** Indexed by the encoded key (see `mapKeyOf`), so that tuple keys are found by value rather than by identity. */
   readonly #tracked = new Map<string, TrackedKey<K>>();
   /** The revision that the map reflects. */
@@ -143,16 +166,12 @@ class LiveMap<V, K> implements Live<K, V> {
 
   #put(id: string, pair: mvccpb.KeyValue): void {
     const revision = pair.modRevision;
-    let key = this.#tracked.get(id)?.key;
-    try {
-      const value = this.#ns.decodeValue(pair);
-      this.#content.set((key ??= this.#ns.decodeKey(pair)), value);
-      this.#tracked.set(id, { revision, key, error: undefined });
-      for (const unread of this.#readers) unread.set(id, key);
-    } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      this.#tracked.set(id, { revision, key, error });
-    }
+    const key = this.#tracked.get(id)?.key ?? orUnreadable(() => this.#ns.decodeKey(pair));
+    if (key instanceof Unreadable) return void this.#tracked.set(id, { revision, key: undefined, error: key.error });
+    const value = orUnreadable(() => this.#ns.decodeValue(pair));
+    this.#content.set(key, value);
+    this.#tracked.set(id, { revision, key, error: value instanceof Unreadable ? value.error : undefined });
+    for (const unread of this.#readers) unread.set(id, key);
   }
 
   #delete(id: string): void {
@@ -254,7 +273,7 @@ class LiveMap<V, K> implements Live<K, V> {
   }
 
   get(key: K): V | undefined {
-    return this.#content.get(this.#canonicalKey(key));
+    return readable(this.#content.get(this.#canonicalKey(key)));
   }
 
   has(key: K): boolean {
@@ -270,11 +289,11 @@ class LiveMap<V, K> implements Live<K, V> {
   }
 
   values(): MapIterator<V> {
-    return this.#content.values();
+    return this.#content.values().map(readable);
   }
 
   entries(): MapIterator<[K, V]> {
-    return this.#content.entries();
+    return this.#content.entries().map(([key, value]) => [key, readable(value)]);
   }
 
   [Symbol.iterator](): MapIterator<[K, V]> {
@@ -282,7 +301,7 @@ class LiveMap<V, K> implements Live<K, V> {
   }
 
   forEach(run: (value: V, key: K, map: ReadonlyMap<K, V>) => void): void {
-    for (const [key, value] of this.#content) run(value, key, this);
+    for (const [key, value] of this.#content) run(readable(value), key, this);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
