@@ -428,7 +428,7 @@ export interface SetOptions extends Guard {
   readonly ifAbsent?: true | undefined;
   /**
    * Write only if the key was last modified at this revision, where 0 means that it does not exist. An explicit
-   * `undefined` is a `TypeError`.
+   * `undefined` is a `TypeError`. Like `update`, such a write keeps the stored fields that a schema does not know.
    */
   readonly ifRevision?: number;
 }
@@ -442,7 +442,10 @@ export interface Transaction<V, K = string, In = never> {
   get(key: K): Promise<V | undefined>;
   /** Returns the pairs within the bounds, like {@link Space.list}. A key that is later added to the listed range is a conflict. */
   list(options?: Bounds<K> & { readonly limit?: number | undefined; readonly reverse?: boolean | undefined }): Promise<[K, V][]>;
-  /** Buffers a write. For `ttl`, see {@link SetOptions.ttl}. */
+  /**
+   * Buffers a write. For `ttl`, see {@link SetOptions.ttl}. If the transaction has read the key and not deleted it since, the
+   * record keeps the stored fields that a schema does not know.
+   */
   set(key: K, value: Written<V, In>, options?: { readonly ttl?: Ttl | 'keep' | undefined }): void;
   /**
    * Buffers an increment; see {@link Space.increment}. The key does not count as read, so it conflicts with other increments
@@ -528,7 +531,10 @@ export interface Live<K, V> extends ReadonlyMap<K, V>, AsyncDisposable {
    * coalesced. The loop ends when the map is disposed of or the store is closed.
    */
   changes(options?: Call): AsyncIterable<K>;
-  /** One error for each key that currently cannot be decoded. The map keeps the last valid value of such a key. */
+  /**
+   * One error for each record that currently cannot be decoded. Reading such a value, with `get` or in a loop, throws that error.
+   * If the key itself cannot be decoded, the map lacks the record.
+   */
   readonly unreadable: readonly KvError[];
 }
 

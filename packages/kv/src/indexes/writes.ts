@@ -7,7 +7,7 @@ import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
 import { type Condition, type Put, checkClaim, claimConditions, commit, nothingNewer } from '../spaces/commit.ts';
 import { scanRange } from '../spaces/listing.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
-import { checkClear, conditionsOfDelete, deleteRange, expiryOfTouch, putOfSet, putsOfSetMany } from '../spaces/writes.ts';
+import { changing, checkClear, conditionsOfDelete, deleteRange, expiryOfTouch, putOfSet, putsOfSetMany } from '../spaces/writes.ts';
 import type { Ttl } from '../ttl.ts';
 import { type RecordChange, planChanges, throwCountingEntries } from './plan.ts';
 import type { Table } from './table.ts';
@@ -69,7 +69,8 @@ export function writeRecord<V, K>(
 
 export async function set<V, K>(table: Table<V, K>, key: K, value: V, options: SetOptions): Promise<number> {
   const { write, conditions } = putOfSet(table, key, value, options);
-  return writeRecord(table, write.key, () => write, options, { required: conditions });
+  const { ifRevision } = options;
+  return writeRecord(table, write.key, (old) => changing(table, old, write, ifRevision), options, { required: conditions });
 }
 
 export async function setMany<V, K>(table: Table<V, K>, pairs: Iterable<Pair<K, V>>, options: SetManyOptions): Promise<number> {

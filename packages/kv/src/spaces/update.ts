@@ -3,6 +3,7 @@
 import { mvccpb } from '@distrokv/proto';
 import type { Guard } from '../call.ts';
 import { isNormalizing } from '../codecs/codec.ts';
+import { keepUnknownFields } from '../codecs/unknown-fields.ts';
 import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
@@ -41,7 +42,7 @@ export function updateOf<V, K>(ns: Namespace<V, K>, key: K, change: (old: V | un
     const value = change(old && ns.decodeValue(old));
     checkUpdateResult(value, 'update');
     const encoded = ns.encodeValue(value);
-    return { value: isNormalizing(ns.values) ? ns.values.decode(encoded) : value, encoded };
+    return { value: isNormalizing(ns.values) ? ns.values.decode(encoded) : value, encoded: keepUnknownFields(ns.values, old, encoded) };
   };
   return {
     key: ns.encodeKey(key),

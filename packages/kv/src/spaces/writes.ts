@@ -1,5 +1,6 @@
 // Writes outside transactions: `Space.set`, `setMany`, `delete`, `clear` and `touch`.
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
+import { isStripping, keepUnknownFields } from '../codecs/unknown-fields.ts';
 import { KvError } from '../errors.ts';
 import { type Range, mapKeyOf, singleKeyRange } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
@@ -9,6 +10,7 @@ import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
 import type { Expiry, Ttl } from '../ttl.ts';
 import { type Condition, type Put, type Write, checkClaim, commit, claimConditions, keyChange, unchanged } from './commit.ts';
 import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
+import { type Stored, readLatest } from './reads.ts';
 
 /** The server's limit on the changes of one request. */
 const MAX_SET_MANY = 4096;
@@ -20,6 +22,12 @@ const SET_MANY_OPTIONS: OptionNames<SetManyOptions> = { ttl: true, ...GUARD_OPTI
 export async function set<V, K>(ns: Namespace<V, K>, key: K, value: V, options: SetOptions): Promise<number> {
   const { session } = ns;
   const { write, conditions } = putOfSet(ns, key, value, options);
+  const { ifRevision = 0 } = options;
+  if (ifRevision > 0 && isStripping(ns.values))
+    return session.order.write(write.key, options, async (call) => {
+      const [old] = await readLatest(session, [write.key], call);
+      return (await sendPut(session, conditions, changing(ns, old, write, ifRevision), call)).header?.revision ?? 0;
+    });
   const line = session.order.tryEnter(write.key);
   if (line === undefined)
     return (await session.order.pipeline(write.key, options, (call) => sendPut(session, conditions, write, call))).header?.revision ?? 0;
@@ -46,6 +54,11 @@ export function putOfSet<V, K>(
   const conditions = [...claimConditions(holding), ...revisionCondition(write.key, options)];
   if (ifAbsent === true) conditions.push(unchanged(write.key, 0));
   return { write, conditions };
+}
+
+/** A `set` with `ifRevision` changes a record that the caller has read, so it keeps the fields that the schema does not know. */
+export function changing<V, K>(ns: Namespace<V, K>, old: Stored | undefined, write: Put, ifRevision: number | undefined): Put {
+  return old === undefined || old.modRevision !== ifRevision ? write : { ...write, value: keepUnknownFields(ns.values, old, write.value) };
 }
 
 function sendPut(session: Session, conditions: readonly Condition[], write: Put, call: Call): Promise<Pick<pb.PutResponse, 'header'>> {
