@@ -8,8 +8,9 @@ import { KEY_EXPIRY_LEASE, etcdserverpb as pb } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { decodeBorrowed } from '../codecs/codec.ts';
 import { KvError } from '../errors.ts';
-import { mapKeyOf, singleKeyRange } from '../key-range.ts';
+import { mapKeyOf, prefixRange, singleKeyRange } from '../key-range.ts';
 import { type Condition, type Deletion, type Put, type Write, toRequestOp, unchanged } from '../spaces/commit.ts';
+import { scanRange } from '../spaces/listing.ts';
 import { type Stored, readExpiries, readLatest } from '../spaces/reads.ts';
 import { type Expiry, extended } from '../ttl.ts';
 import type { DeclaredIndex } from './declared-index.ts';
@@ -46,6 +47,13 @@ export interface Entry<V> {
 /** By `mapKeyOf` of the entry. */
 type Entries<V> = Map<string, Entry<V>>;
 
+/** A change of a record whose old entries in some indexes this process cannot compute. */
+interface Unindexable<V> {
+  readonly change: RecordChange;
+  readonly indexes: readonly DeclaredIndex<V>[];
+  readonly after: Entries<V> | undefined;
+}
+
 /** Marks the changes of a backfill, which has applied the rewrite itself. */
 export interface Fill<V> {
   /** The indexes in which a record may lack entries for its old value. */
@@ -70,11 +78,13 @@ export async function planChanges<V, K>(
   const writes: Write[] = [];
   const added: Entry<V>[] = [];
   const removed: Entry<V>[] = [];
+  const unindexable: Unindexable<V>[] = [];
   for (const change of changes) {
     const { key, old, write } = change;
     conditions.push(unchanged(key, old?.modRevision ?? 0));
     if (write !== undefined) writes.push(write);
-    const before = write === undefined ? undefined : oldEntries(table, view.kept, change);
+    const failed: DeclaredIndex<V>[] = [];
+    const before = write === undefined ? undefined : oldEntries(table, view.kept, change, failed);
     const value = write === undefined ? old : 'value' in write ? { ...write, modRevision: 0 } : undefined;
     const after =
       fill?.isPartial === true
@@ -85,7 +95,9 @@ export async function planChanges<V, K>(
     for (const [name, entry] of after ?? [])
       if (movesAll || fill?.indexes.includes(entry.index) === true || before?.has(name) === false) added.push(entry);
     for (const [name, entry] of before ?? []) if (after?.has(name) !== true) removed.push(entry);
+    if (fill === undefined && failed.length > 0) unindexable.push({ change, indexes: failed, after });
   }
+  if (unindexable.length > 0) removed.push(...(await searchEntries(table, view, unindexable, call)));
   const claimed = added.filter(({ index }) => index.isUnique);
   const duplicate = claimed.length === 0 ? undefined : await claim(table, claimed, changes, conditions, call, fill?.assumesFree);
   if (duplicate !== undefined) return { conditions, writes: [], duplicate };
@@ -122,8 +134,13 @@ export function entriesOf<V, K>(table: Table<V, K>, indexes: readonly DeclaredIn
   throw new KvError('too-large', message, { reason: 'operation-count', key: change.key });
 }
 
-/** A value that cannot be decoded or indexed must not block its own replacement. Any entries that it has become stale. */
-function oldEntries<V, K>(table: Table<V, K>, indexes: readonly DeclaredIndex<V>[], change: RecordChange): Entries<V> {
+/** A value that cannot be decoded or indexed must not block its own replacement. The indexes at fault are added to `failed`. */
+function oldEntries<V, K>(
+  table: Table<V, K>,
+  indexes: readonly DeclaredIndex<V>[],
+  change: RecordChange,
+  failed?: DeclaredIndex<V>[],
+): Entries<V> {
   const { old } = change;
   const attempt = (some: readonly DeclaredIndex<V>[]): Entries<V> | undefined => {
     try {
@@ -134,7 +151,31 @@ function oldEntries<V, K>(table: Table<V, K>, indexes: readonly DeclaredIndex<V>
   };
   if (old === undefined) return new Map();
   // If a new index fails on the value, the others still have their entries.
-  return attempt(indexes) ?? new Map(indexes.flatMap((index) => [...(attempt([index]) ?? [])]).slice(0, MAX_ENTRIES));
+  const alone = (index: DeclaredIndex<V>): [string, Entry<V>][] => {
+    const entries = attempt([index]);
+    if (entries === undefined) failed?.push(index);
+    return [...(entries ?? [])];
+  };
+  return attempt(indexes) ?? new Map(indexes.flatMap(alone).slice(0, MAX_ENTRIES));
+}
+
+/**
+ * Reads whole indexes to find the entries that these records lose. Another release may have been able to compute them, and a count
+ * would include any that stayed. They change only together with their record, so the condition on that covers them.
+ */
+async function searchEntries<V, K>(table: Table<V, K>, view: View<V>, records: readonly Unindexable<V>[], call: Call): Promise<Entry<V>[]> {
+  const found: Entry<V>[] = [];
+  for (const index of view.kept) {
+    const wanted = records.filter(({ indexes }) => indexes.includes(index));
+    if (wanted.length === 0) continue;
+    const byId = new Map(wanted.map((record) => [mapKeyOf(table.idOf(record.change.key)), record]));
+    for await (const { pairs } of scanRange(table.session, prefixRange(index.prefix), { signal: call.signal }, { isLatest: true }))
+      for (const { key, value: id } of pairs) {
+        const record = byId.get(mapKeyOf(id));
+        if (record !== undefined && record.after?.has(mapKeyOf(key)) !== true) found.push({ index, key, change: record.change, id });
+      }
+  }
+  return found;
 }
 
 function keepsExpiry({ write }: RecordChange): boolean {
