@@ -101,7 +101,7 @@ test('a start asks etcd for the end of a range only if that is short, because et
   const narrowed = { email: { key: ({ email }: User) => (email === 'ada@' ? undefined : email) } };
   await assert.rejects(indexed(space, { version: 2, indexes: narrowed }).migrate(), { kind: 'incomplete' });
   const withSparse = indexed(space, {
-    version: 3,
+    version: 2,
     indexes: { email: { key: ({ email }) => email }, role: { key: ({ tags }) => tags[1] } },
   });
   await withSparse.migrate();

@@ -237,7 +237,7 @@ test('a clear by an index that is dropped midway does not deny its deletions', a
   let beforeCall = async (): Promise<void> => undefined;
   const { users, count, connect } = await setUpUsers(t, (_path, send) => beforeCall().then(() => send()));
   for (const i of numbers(2)) await users.setMany(numbers(35).map((j) => member(`${i}.${j}`, i)));
-  const next = indexed(connect().space('users/', json<User>()), { version: 9, indexes: { other: { key: (each) => each.rank } } });
+  const next = indexed(connect().space('users/', json<User>()), { version: 2, indexes: { other: { key: (each) => each.rank } } });
   beforeCall = async () => {
     if ((await count('users/')) < 70) await next.migrate();
   };

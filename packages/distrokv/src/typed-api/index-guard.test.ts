@@ -127,7 +127,7 @@ test('a space without indexes stays open, and one without a definition is open a
   const plain = kv.space('users/', json<User>());
   await indexed(plain, { version: 1, indexes: {} }).migrate();
   await plain.set('a', user('a'));
-  const users = indexed(plain, { version: 2, indexes: INDEXES });
+  const users = indexed(plain, { version: 2, upgradesFrom: 0, indexes: INDEXES });
   await users.migrate();
   await admin.delete('users.index/', { prefix: true });
   await plain.set('a', user('b'));

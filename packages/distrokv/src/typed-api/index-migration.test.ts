@@ -89,7 +89,9 @@ test('an index is dropped beside older writers, who cannot damage a later one of
     progress.filter(({ step }) => step === 'drop'),
     [0, 100, 150].map((done) => ({ step: 'drop', done, total: 150 })),
   );
-  await users.migrate();
+  for (const dryRun of [true, false])
+    await assert.rejects(users.migrate({ dryRun }), { kind: 'outdated', index: 'email', message: /raise the version to 3/ });
+  await indexed(plain, { version: 1, indexes: { tag: INDEXES.tag, team: INDEXES.team } }).migrate();
   await users.set('1', user('a', { tags: ['x'] }));
   assert.equal(await count('users.index/by/'), 1);
   await assert.rejects(users.by.email.find('a'), { kind: 'outdated' });
@@ -106,7 +108,7 @@ test('a rewrite keeps indexes and TTLs, writes only what changes, and fences the
   await advance(5000);
   const broken = indexed(plain, { version: 2, indexes: INDEXES, rewrite: () => undefined as never });
   await assert.rejects(broken.migrate(), { code: 'unreadable', message: /"users\/1": rewrite: / });
-  const next = indexed(plain, { version: 3, indexes: INDEXES, rewrite: (old) => ({ ...old, email: old.email.toUpperCase() }) });
+  const next = indexed(plain, { version: 2, indexes: INDEXES, rewrite: (old) => ({ ...old, email: old.email.toUpperCase() }) });
   await next.migrate();
   await assert.rejects(users.set('4', user('d')), { kind: 'outdated', index: undefined });
   assert.deepEqual([await ids(next.by.email.list({ lt: 'a' })), (await next.entry('3')).revision], ['123', revision]);
@@ -462,4 +464,66 @@ test('a start with a changed function leaves the entries of the running release 
     await assert.rejects(edited.migrate(), /if the function has changed/);
     assert.deepEqual(await users.verify(), { ...CLEAN, records: 150 });
   }
+});
+
+test('a migration skips a version only in a new space, or as far as upgradesFrom allows', async (t) => {
+  const { kv, users, plain } = await setUpUsers(t);
+  await fill(users, 150);
+  const at = (version: number, upgradesFrom?: number, space = plain) => indexed(space, { version, indexes: INDEXES, upgradesFrom });
+  for (const dryRun of [true, false])
+    await assert.rejects(at(4, 2).migrate({ dryRun }), { name: 'TypeError', message: /is at version 1, .* upgradesFrom: 1 / });
+  await at(4, 1).migrate();
+
+  // A rewrite that is unfinished has not run, even if the next version has one too.
+  const rewriting = (version: number) => indexed(plain, { version, indexes: INDEXES, rewrite: (old) => ({ ...old, rank: version }) });
+  const stop = new AbortController();
+  await assert.rejects(rewriting(5).migrate({ signal: stop.signal, onProgress: afterBatch(() => stop.abort()) }), { code: 'cancelled' });
+  await assert.rejects(rewriting(6).migrate(), /is at version 4/);
+
+  const [empty, unversioned] = [kv.space('empty/', json<User>()), kv.space('unversioned/', json<User>())];
+  await Promise.all([at(7, undefined, empty).migrate(), at(7, undefined, empty).migrate(), unversioned.set('1', user('a'))]);
+  await assert.rejects(at(7, undefined, unversioned).migrate(), /has records but no version, .* upgradesFrom: 0 /);
+  await at(7, 0, unversioned).migrate();
+  for (const upgradesFrom of [-1, 1.5, 7, '1', null]) assert.throws(() => at(7, upgradesFrom as never), /upgradesFrom/);
+});
+
+test('a process that does not migrate compares an index once if the text of its function is new', async (t) => {
+  const { kv, users } = await setUpUsers(t);
+  await fill(users, 150);
+  let decoded = 0;
+  const codec = json<User>();
+  const counting = { encode: (value: User) => codec.encode(value), decode: (stored: Uint8Array) => (decoded++, codec.decode(stored)) };
+  const launch = (key: (value: User) => string) =>
+    indexed(kv.space('users/', counting), { version: 1, indexes: { ...INDEXES, email: { key, unique: true } } });
+  const scansIn = async (run: () => Promise<unknown>): Promise<number> => {
+    decoded = 0;
+    await run();
+    return Math.floor(decoded / 150);
+  };
+  const minified = (a: User): string => a.email;
+  const first = launch(minified);
+  assert.equal(await scansIn(() => Promise.all([first.by.email.find('1@'), first.set('1', user('a')), first.by.email.count()])), 1);
+  assert.equal(await scansIn(() => launch(minified).delete('1')), 0);
+
+  const edited = launch(({ email }) => email.replace(/^140@/, 'x'));
+  const rejection = { kind: 'incomplete', index: 'email', message: /new name/ };
+  await assert.rejects(edited.set('1', user('140@')), rejection);
+  assert.equal(await scansIn(() => assert.rejects(edited.by.email.find('x'), rejection)), 0);
+
+  // A repair gives the index to the edited function, and so takes it from the processes that are running.
+  assert.equal((await users.by.email.find('140@'))?.[0], '1140');
+  await edited.verify({ repair: true });
+  assert.equal((await edited.by.email.find('x'))?.[0], '1140');
+  await assert.rejects(users.set('1', user('140@')), rejection);
+});
+
+test('a process whose migration a restore has taken back writes only after it has migrated again', async (t) => {
+  const { users, plain, copyDisk, restart } = await setUpUsers(t);
+  await users.set('1', user('a'));
+  const [disk, next] = [copyDisk(), indexed(plain, { version: 2, indexes: RANKED })];
+  await next.migrate();
+  await restart(disk);
+  await assert.rejects(next.set('2', user('b')), { kind: 'incomplete', message: /gone back to version 1/ });
+  await indexed(plain, { version: 2, indexes: RANKED }).migrate();
+  await assert.rejects(next.set('2', user('b')), { kind: 'duplicate', index: 'rank' });
 });

@@ -4,15 +4,14 @@
 // a sample, which can reveal an edited helper function, or a write that bypassed the indexes where no server refused it.
 //
 // A mismatch that another function may have caused is never repaired, because the running release may read and write with that one.
-import { quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { KvError } from '../errors.ts';
 import { singleKeyRange } from '../key-range.ts';
 import { type Write, commit } from '../spaces/commit.ts';
 import { Superseded } from './backfill.ts';
 import { CheckedFunctions } from './checked-functions.ts';
-import { IndexError } from './index-error.ts';
-import { type Mismatch, Mismatches } from './mismatches.ts';
+import type { IndexError } from './index-error.ts';
+import { type Mismatch, Mismatches, blamesFunction, errorOf } from './mismatches.ts';
 import type { Progress } from './progress.ts';
 import type { Table, View } from './table.ts';
 import { repairing } from './verify.ts';
@@ -73,17 +72,4 @@ export async function* faultsOfIndexes<V, K>(
   const checked = await CheckedFunctions.read(table, call);
   for await (const { mismatches } of new Mismatches(table, view, call, rewrites).all(progress))
     yield* mismatches.filter((mismatch) => blamesFunction(mismatch, true, checked.hasOnlyOthers(mismatch.index))).map(errorOf);
-}
-
-function blamesFunction<V>({ kind }: Mismatch<V>, isNewVersion: boolean, isNewText: boolean): boolean {
-  return kind === 'foreign' || (kind === 'stale' && isNewText) || (kind === 'missing' && (isNewText || isNewVersion));
-}
-
-function errorOf<V>(mismatch: Mismatch<V>): IndexError {
-  const { index, recordKey: key } = mismatch;
-  const finding = 'entry' in mismatch ? 'has a key that its function does not give' : 'lacks the key that its function gives';
-  const message =
-    `the index ${index.name} ${finding} ${quote(key)}; if the function has changed, give the index a new name and raise the version; ` +
-    'otherwise call verify({ repair: true })';
-  return new IndexError('incomplete', message, { index: index.name, key });
 }

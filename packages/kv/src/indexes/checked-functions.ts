@@ -44,6 +44,16 @@ export class CheckedFunctions<V, K> {
     return this.#put(hashes);
   }
 
+  /** Returns the write after which no function is known to match these indexes. */
+  distrusting(indexes: readonly DeclaredIndex<V>[]): Put {
+    return this.#put(new Map([...this.#hashes, ...indexes.map(({ name }) => [name, []] as const)]));
+  }
+
+  /** Returns whether a process with another function would use the index without comparing it. */
+  trustsOthers(index: DeclaredIndex<V>): boolean {
+    return this.#hashes.get(index.name)?.some((hash) => hash !== String(index.sourceHash)) === true;
+  }
+
   /** Returns the write after which the incomplete indexes of `state` have only this process's functions, and dropped ones none. */
   beforeBuilding(state: State): Put {
     const hashes = new Map<string, readonly string[]>();

@@ -27,6 +27,7 @@ import { check, faultsOfIndexes } from './check.ts';
 import { CheckedFunctions } from './checked-functions.ts';
 import { dropEntries } from './drop.ts';
 import { checkDeterministic, faultsOf } from './dry-run.ts';
+import { IndexError } from './index-error.ts';
 import { Position } from './position.ts';
 import { Progress } from './progress.ts';
 import { type State, canWrite, finished, isInvalid, isUnfinished, started, undone, withoutRetiring } from './state.ts';
@@ -71,7 +72,9 @@ class Migration<V, K> {
         const view = await this.#table.load(this.#call);
         const result = await (isDry ? this.#dryRun(view) : this.#step(view)).catch(ignoreSuperseded);
         if (typeof result === 'object') return result;
-        if (result === 'done') return undefined;
+        if (result !== 'done') continue;
+        this.#table.hasMigrated = true;
+        return undefined;
       }
     } catch (error) {
       // An outage or a signal must not be followed by a wait for the server.
@@ -88,6 +91,7 @@ class Migration<V, K> {
       await this.#start(view);
       return 'more';
     }
+    if (state.version > table.version && view.isWritable) this.#checkEnforced(view, state);
     if (state.version === table.version) this.#checkDeclared(view, state);
     // If this undoes an abandoned migration, that may leave work for this version.
     else if (!view.isWritable) return table.loadWritable(this.#call).then(() => 'more');
@@ -100,16 +104,18 @@ class Migration<V, K> {
     return 'more';
   }
 
-  #check(view: View<V>, isNewVersion = false): Promise<void> {
-    return check(this.#table, view, { call: this.#call, progress: this.#progress, onCommit: this.#onCommit, isNewVersion });
+  async #check(view: View<V>, isNewVersion = false): Promise<void> {
+    await check(this.#table, view, { call: this.#call, progress: this.#progress, onCommit: this.#onCommit, isNewVersion });
+    this.#table.functions.trust(view);
   }
 
   async #dryRun(view: View<V>): Promise<DryRunResult> {
     const [table, { state }, call] = [this.#table, view, this.#call];
     const isNew = state === undefined || state.version < table.version;
     const next = isNew ? started(state, table) : state;
-    if (next.version > table.version) table.checkWritable(view);
-    else if (!isNew) this.#checkDeclared(view, next);
+    if (isNew) await this.#checkNoneSkipped(view);
+    else if (next.version > table.version) this.#checkEnforced(table.checkWritable(view), next);
+    else this.#checkDeclared(view, next);
     const errors: KvError[] = [];
     for await (const error of faultsOfIndexes(table, view, next.rewriting, call, this.#progress)) errors.push(error);
     if (next.version > table.version) return { errors };
@@ -127,9 +133,41 @@ class Migration<V, K> {
       throw new TypeError(`migrate: ${quote(prefix)} has another definition under version ${version}; raise the version`);
   }
 
+  /**
+   * A release that is deployed again after a later version has dropped its unique index would accept duplicates. The lack of any
+   * other index makes its lookups reject, so that a process which no longer reads it may still start.
+   */
+  #checkEnforced({ kept }: View<V>, state: State): void {
+    const { indexes, version, prefix } = this.#table;
+    const index = indexes.find((each) => each.isUnique && !kept.includes(each))?.name;
+    if (index === undefined) return;
+    const problem = `${quote(prefix)} is at version ${state.version}, which has dropped the unique index ${index} of this process's version ${version}`;
+    const remedy = `to build it again, raise the version to ${state.version + 1}; to run without it, remove it from the definition`;
+    throw new IndexError('outdated', `${problem}; ${remedy}`, { index });
+  }
+
+  /** The store cannot know whether a version that it has never had came with a rewrite. */
+  async #checkNoneSkipped(view: View<V>): Promise<void> {
+    const [table, { state }] = [this.#table, view];
+    const stored = (state?.rewriting === true ? state.previous?.version : undefined) ?? state?.version ?? 0;
+    if (stored >= table.upgradesFrom) return;
+    if (stored === 0) {
+      const { value } = await scanRange(table.session, table.range({}), { limit: 1, ...this.#call }, { keysOnly: true }).next();
+      if (value === undefined || value.pairs.length === 0) return;
+      // Another process may have migrated the new space, and written the record.
+      if ((await table.load(this.#call)).modRevision !== view.modRevision) throw new Superseded();
+    }
+    const from = stored === 0 ? 'has records but no version' : `is at version ${stored}`;
+    throw new TypeError(
+      `migrate: ${quote(table.prefix)} ${from}, and going to version ${table.version} could skip a rewrite; run the versions in between ` +
+        `first, or add upgradesFrom: ${stored} to the definition if the records need no rewrite that it lacks`,
+    );
+  }
+
   async #start(view: View<V>): Promise<void> {
     const table = this.#table;
     const state = started(view.state, table);
+    await this.#checkNoneSkipped(view);
     if (!state.rewriting) await this.#check(view, true);
     else for await (const error of faultsOfIndexes(table, view, true, this.#call, this.#progress)) throw error;
     await checkDeterministic(table, view, state.rewriting, this.#call);

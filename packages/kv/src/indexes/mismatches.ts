@@ -6,7 +6,7 @@
 //
 // Looking up the record of each entry is the larger part of the work, and counting can replace it. An entry names one record, so
 // if the records of one revision have found as many entries as an index has at that revision, then it has no others.
-import { equalBytes } from '@distrokv/base';
+import { equalBytes, quote } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, type mvccpb } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { KvError, orRolledBack } from '../errors.ts';
@@ -16,6 +16,7 @@ import { type Stored, readExpiries, readKeys, readLatest } from '../spaces/reads
 import { Superseded, unindexable } from './backfill.ts';
 import type { DeclaredIndex } from './declared-index.ts';
 import { readEnds } from './ends.ts';
+import { IndexError } from './index-error.ts';
 import { type Entry, entriesOf } from './plan.ts';
 import { type Advance, type Progress, countKeys } from './progress.ts';
 import type { Table, View } from './table.ts';
@@ -245,4 +246,18 @@ export function rewrittenOrSame<V, K>(table: Table<V, K>, record: Stored): Store
   } catch {
     return record;
   }
+}
+
+/** Returns whether another function may have caused the mismatch. */
+export function blamesFunction<V>({ kind }: Mismatch<V>, isNewVersion: boolean, isNewText: boolean): boolean {
+  return kind === 'foreign' || (kind === 'stale' && isNewText) || (kind === 'missing' && (isNewText || isNewVersion));
+}
+
+export function errorOf<V>(mismatch: Mismatch<V>): IndexError {
+  const { index, recordKey: key } = mismatch;
+  const finding = 'entry' in mismatch ? 'has a key that its function does not give' : 'lacks the key that its function gives';
+  const message =
+    `the index ${index.name} ${finding} ${quote(key)}; if the function has changed, give the index a new name and raise the version; ` +
+    'otherwise call verify({ repair: true })';
+  return new IndexError('incomplete', message, { index: index.name, key });
 }

@@ -57,7 +57,8 @@ function peekUnique<V, K>(
   signal: AbortSignal | undefined,
 ): [K, V] | 'absent' | undefined {
   const { session, view } = table;
-  if (view?.complete.includes(index) !== true || !isUnchanged(table, Infinity, signal)) return undefined;
+  if (view?.complete.includes(index) !== true || !table.functions.isTrusted(view) || !isUnchanged(table, Infinity, signal))
+    return undefined;
   const found = session.peek(entry, entry.length, signal);
   return typeof found === 'object' ? peekRecord(table, index, entry, copyOf(found), Infinity, signal) : found;
 }
@@ -187,6 +188,7 @@ export class RecordReader<V, K> {
     });
     this.#view ??= table.see(stored.pop());
     if (!this.#view.complete.includes(index)) throw incomplete(table, index);
+    if (!table.functions.isTrusted(this.#view)) await table.functions.check(this.#view, { signal });
     return stored;
   }
 }

@@ -4,12 +4,14 @@ import { MAX_INDEXED_PREFIX, isGuardable } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { singleKeyRange } from '../key-range.ts';
 import { findDifference } from '../codecs/strict/plain-data.ts';
+import { keepUnknownFields } from '../codecs/unknown-fields.ts';
 import { checkOptions } from '../options.ts';
 import { type Condition, type Write, commit, unchanged } from '../spaces/commit.ts';
 import { Namespace } from '../spaces/namespace.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
 import { checkUpdateResult } from '../spaces/update.ts';
 import { DeclaredIndex } from './declared-index.ts';
+import { EditedFunctions } from './edited-functions.ts';
 import { IndexError } from './index-error.ts';
 import { Migrators } from './migrators.ts';
 import { type State, canWrite, declares, decodeState, encodeState, isInvalid, rolledBack, undone, withoutRetiring } from './state.ts';
@@ -39,6 +41,7 @@ export interface View<V> {
 
 export class Table<V, K> extends Namespace<V, K> {
   readonly version: number;
+  readonly upgradesFrom: number;
   readonly indexes: readonly DeclaredIndex<V>[];
   readonly rewrite: ((value: V) => V) | undefined;
   readonly stateKey: Uint8Array;
@@ -49,6 +52,9 @@ export class Table<V, K> extends Namespace<V, K> {
   /** The prefix of the entries of all indexes. */
   readonly allEntries: Uint8Array;
   readonly migrators: Migrators;
+  readonly functions: EditedFunctions<V, K> = new EditedFunctions(this);
+  /** Once `migrate` has resolved, the application relies on this version. */
+  hasMigrated = false;
   #view: View<V> | undefined;
   /** All calls share one deadline for each revision of the definition, so that they do not pile up behind a long migration. */
   #waiting = { modRevision: 0, sinceMs: 0 };
@@ -58,7 +64,12 @@ export class Table<V, K> extends Namespace<V, K> {
     options: IndexedOptions<V, Readonly<Record<string, IndexDefinition<V>>>>,
   ) {
     super(session, prefix, values, keys);
-    const { version, indexes, rewrite } = checkOptions('indexed', options, { version: true, indexes: true, rewrite: true });
+    const { version, indexes, rewrite } = checkOptions('indexed', options, {
+      version: true,
+      indexes: true,
+      rewrite: true,
+      upgradesFrom: true,
+    });
     if (prefix.at(-1) !== SLASH)
       throw new TypeError("indexed: expected a space whose prefix ends in a slash, such as kv.space('users/', json())");
     if (!isGuardable(prefix)) {
@@ -67,12 +78,16 @@ export class Table<V, K> extends Namespace<V, K> {
     }
     if (!Number.isSafeInteger(version) || version < 1)
       throw new TypeError(`indexed: expected a version of 1 or more, got ${String(version)}`);
+    const { upgradesFrom = version - 1 } = options;
+    if (!Number.isSafeInteger(upgradesFrom) || upgradesFrom < 0 || upgradesFrom >= version)
+      throw new TypeError(`indexed: expected upgradesFrom to be a version from 0 to ${version - 1}, got ${String(upgradesFrom)}`);
     if (typeof indexes !== 'object' || indexes === null || Array.isArray(indexes))
       throw new TypeError('indexed: expected indexes as an object, by name');
     if (rewrite !== undefined && typeof rewrite !== 'function')
       throw new TypeError(`indexed: expected rewrite to be a function, got ${typeof rewrite}`);
     const own = (name: string): Uint8Array => concatBytes([prefix.subarray(0, -1), utf8(`.index/${name}`)]);
     this.version = version;
+    this.upgradesFrom = upgradesFrom;
     this.rewrite = rewrite;
     this.stateKey = own('state');
     this.progressKey = own('progress');
@@ -102,7 +117,7 @@ export class Table<V, K> extends Namespace<V, K> {
     if (this.rewrite === undefined) return pair.value;
     const result = this.rewrite(this.decodeValue(pair));
     checkUpdateResult(result, 'rewrite');
-    return this.encodeValue(result);
+    return keepUnknownFields(this.values, pair, this.encodeValue(result));
   }
 
   /** Throws a TypeError if the rewrite changes its own result. One that throws for it damages nothing. */
@@ -154,10 +169,21 @@ export class Table<V, K> extends Namespace<V, K> {
    * One with an invalid index is read again, because it can make a write reject without a commit.
    */
   async viewForWrite(call: Call): Promise<View<V>> {
-    return this.#view?.isWritable === true && this.#view.invalid.length === 0 ? this.#view : this.loadWritable(call);
+    let view = this.#view;
+    if (view?.isWritable !== true || view.invalid.length > 0 || this.#hasGoneBack(view)) view = await this.loadWritable(call);
+    if (this.#hasGoneBack(view)) {
+      const problem = `${quote(this.prefix)} has gone back to version ${view.state?.version} since this process migrated it to ${this.version}`;
+      throw new IndexError('incomplete', `${problem}, as after a restore or a rollback; call migrate again, or stop this build`);
+    }
+    if (!this.functions.isTrusted(view)) await this.functions.check(view, call);
+    return view;
   }
 
-  /** Like `viewForWrite`, but reads the definition. If an unfinished migration is in the way, it waits for that or undoes it. */
+  #hasGoneBack({ state }: View<V>): boolean {
+    return this.hasMigrated && state !== undefined && state.version < this.version;
+  }
+
+  /** Reads a definition to write under. If an unfinished migration is in the way, it waits for that or undoes it. */
   async loadWritable(call: Call): Promise<View<V>> {
     for (let pollMs = FIRST_POLL_MS; ; pollMs = Math.min(MAX_POLL_MS, 2 * pollMs)) {
       const view = await this.load(call);

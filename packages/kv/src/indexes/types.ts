@@ -43,6 +43,13 @@ export interface IndexedOptions<V, I> {
    * once, so it must leave a value of the new shape as it is. `migrate` rejects a function that does not.
    */
   readonly rewrite?: ((value: V) => V) | undefined;
+  /**
+   * The lowest stored version from which {@link IndexedSpace.migrate} may go straight to this one, where 0 is a space that has
+   * records but no version yet. Lower it only past versions that had no `rewrite`, or whose work this `rewrite` does too.
+   *
+   * @defaultValue `version - 1`
+   */
+  readonly upgradesFrom?: number | undefined;
 }
 
 /**
@@ -60,11 +67,13 @@ export interface IndexedSpace<V, K, I, In = never> extends Space<V, K, In> {
   /**
    * Brings the store to this definition: drops and builds indexes, and applies `rewrite`. It is safe beside writers and other
    * calls of `migrate`, and a later call resumes an interrupted one. It does nothing if the store has a later version under
-   * which this process can still write. If a record makes it fail, the previous definition stays in force.
+   * which this process can still write, and which has all its unique indexes. If a record makes it fail, the previous definition
+   * stays in force.
    *
    * @throws {@link IndexError} `duplicate` if existing records violate a unique index, `incomplete` if an existing index does
    * not match its function, or `outdated`.
    * @throws {@link KvError} `unreadable` if a record cannot be decoded and there is no `onUnreadable`.
+   * @throws `TypeError` if it would skip a version that `upgradesFrom` does not allow.
    */
   migrate(options?: MigrateOptions): Promise<void>;
   /** Makes a dry run or migrates, as a flag says. */

@@ -5,7 +5,9 @@ import { mapKeyOf, singleKeyRange } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import { commit, unchanged } from '../spaces/commit.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
-import { Backfill, type BackfillOptions, ignoreSuperseded, inSteps } from './backfill.ts';
+import { Backfill, type BackfillOptions, Superseded, ignoreSuperseded, inSteps } from './backfill.ts';
+import { CheckedFunctions } from './checked-functions.ts';
+import type { DeclaredIndex } from './declared-index.ts';
 import { type Batch, Mismatches } from './mismatches.ts';
 import type { Progress } from './progress.ts';
 import type { Table, View } from './table.ts';
@@ -22,6 +24,8 @@ export async function verify<V, K>(table: Table<V, K>, options: VerifyOptions): 
     const onRejected = (error: KvError): void => void (result.errors.length < MAX_ERRORS && result.errors.push(error));
     const batches = repair ? repairing(table, view, { call, onRejected, onCommit }) : new Mismatches(table, view, call).all();
     for await (const { mismatches, records, errors } of batches) {
+      const rebuilt = repair ? mismatches.filter(({ kind }) => kind === 'foreign').map(({ index }) => index) : [];
+      if (rebuilt.length > 0) await distrustOthers(table, view, rebuilt, call);
       result.records += records;
       for (const mismatch of mismatches) result['entry' in mismatch ? 'stale' : 'missing']++;
       errors.forEach(onRejected);
@@ -42,6 +46,18 @@ async function load<V, K>(table: Table<V, K>, call: Call): Promise<View<V>> {
   if (!view.isWritable && (view.state === undefined || view.state.version > table.version)) view = await table.loadWritable(call);
   if (view.invalid[0] !== undefined) throw table.invalidError(view.invalid[0]);
   return view;
+}
+
+/**
+ * Precedes the repair of indexes that another function has built. Storing the definition again makes the processes with that
+ * function compare them anew (edited-functions.ts). It then throws `Superseded`.
+ */
+async function distrustOthers<V, K>(table: Table<V, K>, view: View<V>, indexes: readonly DeclaredIndex<V>[], call: Call): Promise<void> {
+  const checked = await CheckedFunctions.read(table, call);
+  const shared = indexes.filter((index) => checked.trustsOthers(index));
+  if (view.state === undefined || shared.length === 0) return;
+  await table.store(view, view.state, call, [], [checked.distrusting(shared)]);
+  throw new Superseded();
 }
 
 /** Yields each batch of a comparison, and then repairs it. */
