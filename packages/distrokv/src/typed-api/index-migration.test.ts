@@ -492,7 +492,11 @@ test('a process that does not migrate compares an index once if the text of its 
   await fill(users, 150);
   let decoded = 0;
   const codec = json<User>();
-  const counting = { encode: (value: User) => codec.encode(value), decode: (stored: Uint8Array) => (decoded++, codec.decode(stored)) };
+  const decode = (stored: Uint8Array): User => {
+    decoded++;
+    return codec.decode(stored);
+  };
+  const counting = { encode: (value: User) => codec.encode(value), decode };
   const launch = (key: (value: User) => string) =>
     indexed(kv.space('users/', counting), { version: 1, indexes: { ...INDEXES, email: { key, unique: true } } });
   const scansIn = async (run: () => Promise<unknown>): Promise<number> => {
