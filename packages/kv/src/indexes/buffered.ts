@@ -5,6 +5,7 @@ import { KvError } from '../errors.ts';
 import { isWithin, mapKeyOf, prefixRange } from '../key-range.ts';
 import type { Deletion, Put } from '../spaces/commit.ts';
 import { readLatest } from '../spaces/reads.ts';
+import { trustedViewForWrite } from './edited-functions.ts';
 import { type Plan, planChanges } from './plan.ts';
 import type { Table } from './table.ts';
 
@@ -47,5 +48,5 @@ async function planSpace(records: readonly BufferedRecord[], call: Call): Promis
     call,
   );
   const changes = records.map(({ key, write }, i) => ({ key, old: stored[i], write }));
-  return planChanges(table, await table.viewForWrite(call), changes, call);
+  return planChanges(table, await trustedViewForWrite(table, call), changes, call);
 }

@@ -9,86 +9,89 @@ import { readLatest } from '../spaces/reads.ts';
 import { Superseded } from './backfill.ts';
 import { CheckedFunctions } from './checked-functions.ts';
 import type { DeclaredIndex } from './declared-index.ts';
-import { type Mismatch, Mismatches, blamesFunction, errorOf } from './mismatches.ts';
+import { Mismatches, blamesFunction, errorOf } from './mismatches.ts';
 import type { Table, View } from './table.ts';
 
 /** A mismatch that proves an edit, for as long as its record and its entry have these revisions. */
-interface Evidence<V> {
-  readonly mismatch: Mismatch<V>;
+interface Evidence {
+  readonly error: () => Error;
+  readonly keys: readonly Uint8Array[];
   readonly revisions: string;
 }
 
-export class EditedFunctions<V, K> {
-  readonly #table: Table<V, K>;
-  readonly #trusted = new WeakSet<View<V>>();
-  /** All calls share the comparison, and later ones its result, so that a faulty release does not scan the space at each call. */
-  readonly #comparisons = new WeakMap<View<V>, Promise<Evidence<V> | undefined>>();
+/** A view belongs to one handle, and so stands for its functions together with one revision of the definition. */
+const trusted = new WeakSet<object>();
+/** All calls share the comparison, and later ones its result, so that a faulty release does not scan the space at each call. */
+const comparisons = new WeakMap<object, Promise<Evidence | undefined>>();
 
-  constructor(table: Table<V, K>) {
-    this.#table = table;
-  }
+/** Returns whether `checkFunctions` has nothing to do. */
+export function isTrusted<V>(view: View<V>): boolean {
+  return view.complete.length === 0 || trusted.has(view);
+}
 
-  /** Returns whether `check` has nothing to do. */
-  isTrusted(view: View<V>): boolean {
-    return view.complete.length === 0 || this.#trusted.has(view);
-  }
+/** Records that the functions match the complete indexes of this definition. */
+export function trust<V>(view: View<V>): void {
+  trusted.add(view);
+}
 
-  /** Records that the functions match the complete indexes of this definition. */
-  trust(view: View<V>): void {
-    this.#trusted.add(view);
-  }
+/** Like `Table.viewForWrite`, and checks the functions. */
+export async function trustedViewForWrite<V, K>(table: Table<V, K>, call: Call): Promise<View<V>> {
+  const view = await table.viewForWrite(call);
+  if (!isTrusted(view)) await checkFunctions(table, view, call);
+  return view;
+}
 
-  /** Throws IndexError `incomplete` if a function gives a record other keys than its index has. */
-  async check(view: View<V>, call: Call): Promise<void> {
-    for (let current = view; !this.isTrusted(current);) {
-      try {
-        await this.#checkAt(current, call);
-      } catch (error) {
-        if (!(error instanceof Superseded)) throw error;
-        current = await this.#table.load(call);
-      }
-    }
-    this.trust(view);
-  }
-
-  async #checkAt(view: View<V>, call: Call): Promise<void> {
-    const checked = await CheckedFunctions.read(this.#table, call);
-    const suspects = view.complete.filter((index) => checked.hasOnlyOthers(index));
-    if (suspects.length === 0) return this.trust(view);
-
-    const comparison = this.#comparisons.get(view) ?? this.#compare(view, suspects);
-    this.#comparisons.set(view, comparison);
-    const evidence = await this.#table.session.awaitShared(comparison, call);
-    if (evidence === undefined) return this.trust(view);
-    if ((await this.#revisionsOf(evidence.mismatch, call)) === evidence.revisions) throw errorOf(evidence.mismatch);
-    if (this.#comparisons.get(view) === comparison) this.#comparisons.delete(view);
-  }
-
-  /** No caller's signal ends it, because others may be waiting too. */
-  async #compare(view: View<V>, suspects: readonly DeclaredIndex<V>[]): Promise<Evidence<V> | undefined> {
+/** Throws IndexError `incomplete` if a function gives a record other keys than its index has. */
+export async function checkFunctions<V, K>(table: Table<V, K>, view: View<V>, call: Call): Promise<void> {
+  for (let current = view; !isTrusted(current);) {
     try {
-      let isClean = true;
-      for await (const { mismatches } of new Mismatches(this.#table, { ...view, complete: suspects }, {}).all()) {
-        const mismatch = mismatches.find((each) => blamesFunction(each, false, true));
-        if (mismatch !== undefined) return { mismatch, revisions: await this.#revisionsOf(mismatch, {}) };
-        isClean &&= mismatches.length === 0;
-      }
-      // Storing the text only spares other processes the comparison. If it is missing, `migrate` makes one, and repairs the rest.
-      if (isClean) await this.#store(view, suspects).catch(() => undefined);
-      return undefined;
+      await checkOnce(table, current, call);
     } catch (error) {
-      this.#comparisons.delete(view);
-      throw error;
+      if (!(error instanceof Superseded)) throw error;
+      current = await table.load(call);
     }
   }
+  trust(view);
+}
 
-  async #store(view: View<V>, indexes: readonly DeclaredIndex<V>[]): Promise<void> {
-    const checked = await CheckedFunctions.read(this.#table, {});
-    await commit(this.#table.session, [view.condition], [checked.adding(indexes)], {});
-  }
+async function checkOnce<V, K>(table: Table<V, K>, view: View<V>, call: Call): Promise<void> {
+  const checked = await CheckedFunctions.read(table, call);
+  const suspects = view.complete.filter((index) => checked.hasOnlyOthers(index));
+  if (suspects.length === 0) return trust(view);
 
-  async #revisionsOf({ recordKey, entryKey }: Mismatch<V>, call: Call): Promise<string> {
-    const pairs = await readLatest(this.#table.session, [recordKey, entryKey], call);
-    return pairs.map((pair) => pair?.modRevision ?? 0).join();
+  const comparison = comparisons.get(view) ?? compare(table, view, suspects);
+  comparisons.set(view, comparison);
+  const evidence = await table.session.awaitShared(comparison, call);
+  if (evidence === undefined) return trust(view);
+  if ((await revisionsOf(table, evidence.keys, call)) === evidence.revisions) throw evidence.error();
+  if (comparisons.get(view) === comparison) comparisons.delete(view);
+}
+
+/** No caller's signal ends it, because others may be waiting too. */
+async function compare<V, K>(table: Table<V, K>, view: View<V>, suspects: readonly DeclaredIndex<V>[]): Promise<Evidence | undefined> {
+  try {
+    let isClean = true;
+    for await (const { mismatches } of new Mismatches(table, { ...view, complete: suspects }, {}).all()) {
+      isClean &&= mismatches.length === 0;
+      const mismatch = mismatches.find((each) => blamesFunction(each, false, true));
+      if (mismatch === undefined) continue;
+      const keys = [mismatch.recordKey, mismatch.entryKey];
+      return { error: () => errorOf(mismatch), keys, revisions: await revisionsOf(table, keys, {}) };
+    }
+    // Storing the text only spares other processes the comparison. If it is missing, `migrate` makes one, and repairs the rest.
+    if (isClean) await storeText(table, view, suspects).catch(() => undefined);
+    return undefined;
+  } catch (error) {
+    comparisons.delete(view);
+    throw error;
   }
+}
+
+async function storeText<V, K>(table: Table<V, K>, view: View<V>, indexes: readonly DeclaredIndex<V>[]): Promise<void> {
+  const checked = await CheckedFunctions.read(table, {});
+  await commit(table.session, [view.condition], [checked.adding(indexes)], {});
+}
+
+async function revisionsOf<V, K>({ session }: Table<V, K>, keys: readonly Uint8Array[], call: Call): Promise<string> {
+  return (await readLatest(session, keys, call)).map((pair) => pair?.modRevision ?? 0).join();
 }

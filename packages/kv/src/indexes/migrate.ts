@@ -27,6 +27,7 @@ import { check, faultsOfIndexes } from './check.ts';
 import { CheckedFunctions } from './checked-functions.ts';
 import { dropEntries } from './drop.ts';
 import { checkDeterministic, faultsOf } from './dry-run.ts';
+import { trust } from './edited-functions.ts';
 import { IndexError } from './index-error.ts';
 import { Position } from './position.ts';
 import { Progress } from './progress.ts';
@@ -106,7 +107,7 @@ class Migration<V, K> {
 
   async #check(view: View<V>, isNewVersion = false): Promise<void> {
     await check(this.#table, view, { call: this.#call, progress: this.#progress, onCommit: this.#onCommit, isNewVersion });
-    this.#table.functions.trust(view);
+    trust(view);
   }
 
   async #dryRun(view: View<V>): Promise<DryRunResult> {

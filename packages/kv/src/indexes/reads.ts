@@ -11,6 +11,7 @@ import type { Condition } from '../spaces/commit.ts';
 import { type Chunk, LIST_OPTIONS, SKIPPED, limitOf, pagedListing, scanRange } from '../spaces/listing.ts';
 import { MAX_TXN_OPS, type Stored, readKeys } from '../spaces/reads.ts';
 import type { DeclaredIndex } from './declared-index.ts';
+import { checkFunctions, isTrusted } from './edited-functions.ts';
 import { IndexError } from './index-error.ts';
 import type { Table, View } from './table.ts';
 
@@ -57,8 +58,7 @@ function peekUnique<V, K>(
   signal: AbortSignal | undefined,
 ): [K, V] | 'absent' | undefined {
   const { session, view } = table;
-  if (view?.complete.includes(index) !== true || !table.functions.isTrusted(view) || !isUnchanged(table, Infinity, signal))
-    return undefined;
+  if (view?.complete.includes(index) !== true || !isTrusted(view) || !isUnchanged(table, Infinity, signal)) return undefined;
   const found = session.peek(entry, entry.length, signal);
   return typeof found === 'object' ? peekRecord(table, index, entry, copyOf(found), Infinity, signal) : found;
 }
@@ -188,7 +188,7 @@ export class RecordReader<V, K> {
     });
     this.#view ??= table.see(stored.pop());
     if (!this.#view.complete.includes(index)) throw incomplete(table, index);
-    if (!table.functions.isTrusted(this.#view)) await table.functions.check(this.#view, { signal });
+    if (!isTrusted(this.#view)) await checkFunctions(table, this.#view, { signal });
     return stored;
   }
 }

@@ -11,7 +11,6 @@ import { Namespace } from '../spaces/namespace.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
 import { checkUpdateResult } from '../spaces/update.ts';
 import { DeclaredIndex } from './declared-index.ts';
-import { EditedFunctions } from './edited-functions.ts';
 import { IndexError } from './index-error.ts';
 import { Migrators } from './migrators.ts';
 import { type State, canWrite, declares, decodeState, encodeState, isInvalid, rolledBack, undone, withoutRetiring } from './state.ts';
@@ -52,7 +51,6 @@ export class Table<V, K> extends Namespace<V, K> {
   /** The prefix of the entries of all indexes. */
   readonly allEntries: Uint8Array;
   readonly migrators: Migrators;
-  readonly functions: EditedFunctions<V, K> = new EditedFunctions(this);
   /** Once `migrate` has resolved, the application relies on this version. */
   hasMigrated = false;
   #view: View<V> | undefined;
@@ -175,7 +173,6 @@ export class Table<V, K> extends Namespace<V, K> {
       const problem = `${quote(this.prefix)} has gone back to version ${view.state?.version} since this process migrated it to ${this.version}`;
       throw new IndexError('incomplete', `${problem}, as after a restore or a rollback; call migrate again, or stop this build`);
     }
-    if (!this.functions.isTrusted(view)) await this.functions.check(view, call);
     return view;
   }
 

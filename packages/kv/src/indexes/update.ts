@@ -14,10 +14,11 @@ import type { UpdateOptions } from '../space.ts';
 import { type Put, claimConditions, unchanged } from '../spaces/commit.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
 import { type Update, updateOf } from '../spaces/update.ts';
+import { trustedViewForWrite } from './edited-functions.ts';
 import { IndexError } from './index-error.ts';
-import { planChanges } from './plan.ts';
+import { keptExpiry, planChanges } from './plan.ts';
 import type { Table } from './table.ts';
-import { type Draft, attempt, keptExpiry, persist } from './writes.ts';
+import { type Draft, attempt, persist } from './writes.ts';
 
 /** Splitting at the first conflict would leave only single updates if several processes send batches. */
 const ATTEMPTS_PER_BATCH = 4;
@@ -111,7 +112,7 @@ async function runFunctions<V, K>(
   options: Call,
 ): Promise<BatchDraft> {
   const { key } = (calls[0] as UpdateCall).input;
-  const view = await table.viewForWrite(options);
+  const view = await trustedViewForWrite(table, options);
   const modRevision = old?.modRevision ?? 0;
   const outcomes: (() => void)[] = [];
   let write: Put | undefined;

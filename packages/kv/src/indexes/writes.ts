@@ -4,11 +4,12 @@ import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
 import { KvError } from '../errors.ts';
 import { prefixRange, singleKeyRange } from '../key-range.ts';
 import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
-import { type Condition, type Put, checkClaim, claimConditions, commit, nothingNewer } from '../spaces/commit.ts';
+import { type Condition, checkClaim, claimConditions, commit, nothingNewer } from '../spaces/commit.ts';
 import { scanRange } from '../spaces/listing.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
 import { changing, checkClear, conditionsOfDelete, deleteRange, expiryOfTouch, putOfSet, putsOfSetMany } from '../spaces/writes.ts';
 import type { Ttl } from '../ttl.ts';
+import { trustedViewForWrite } from './edited-functions.ts';
 import { type RecordChange, planChanges, throwCountingEntries } from './plan.ts';
 import type { Table } from './table.ts';
 
@@ -31,7 +32,7 @@ type Attempted = { readonly revision: number; readonly conflict?: undefined } | 
 
 /** Returns the revision of the commit, or the conflict with a concurrent write. */
 export async function attempt<V, K>(table: Table<V, K>, draft: Draft, call: Call, { required = [] }: Intent): Promise<Attempted> {
-  const plan = await planChanges(table, await table.viewForWrite(call), draft.changes, call);
+  const plan = await planChanges(table, await trustedViewForWrite(table, call), draft.changes, call);
   const conditions = [...required, ...plan.conditions, ...(draft.conditions ?? [])];
   const outcome = await commit(table.session, conditions, plan.writes, call, true).catch(throwCountingEntries);
   if (outcome.error && required.includes(outcome.condition as Condition)) throw outcome.error;
@@ -82,11 +83,6 @@ export async function setMany<V, K>(table: Table<V, K>, pairs: Iterable<Pair<K, 
     return { changes: writes.map((write, i) => ({ key: write.key, old: stored[i], write })) };
   };
   return session.order.writeAll(keys, options, () => persist(table, read, options, { required }));
-}
-
-/** A plain put is cheaper than `keep`. */
-export function keptExpiry(old: Stored | undefined): Put['expiry'] {
-  return old === undefined || old.lease === 0n ? undefined : 'keep';
 }
 
 export async function remove<V, K>(table: Table<V, K>, typedKey: K, options: { readonly ifRevision?: number } & Guard): Promise<boolean> {
