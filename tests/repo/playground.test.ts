@@ -9,6 +9,7 @@ import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { BROWSER_FEATURES, drawPlan, preloadServer, recordingFileOf, runPlan } from '@distrokv/sim';
 import { Browser } from '../support/browser.ts';
+import { saveScreenshot } from '../support/dashboard.ts';
 
 const main = join(import.meta.dirname, '../../../scripts/playground/main.mjs');
 
@@ -70,6 +71,58 @@ test('on a phone, a fault shows while the run is paused, with its button and the
   await page.emulate({ width: 390, height: 600 });
   await page.clickOn('.play');
   await page.waitForText(/No leader. Writes are blocked/);
+});
+
+test('the status is true after every fault, also while a message is open, and Restart drops the faults', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  const page = await browser.open(`${await serve(t)}#election`);
+  const status = `document.querySelector('.state').innerText`;
+  const showElection = async (): Promise<void> => {
+    await page.clickOn('.close-ups button');
+    await page.waitFor(`/healthy/.test(${status})`);
+    await page.clickOn('[aria-label="Previous event"]');
+  };
+  await showElection();
+  await page.clickOn('.member:nth-child(3)');
+  await page.waitFor(`document.querySelector('.faults strong').innerText === 'n3'`);
+  const [x, y] = await page.evaluate<[number, number]>(`{
+    const votes = document.querySelector('.time [stroke-dasharray="9 5"]');
+    const { x, y } = DOMPoint.fromPoint(votes.getPointAtLength(30)).matrixTransform(votes.getScreenCTM());
+    [x, y];
+  }`);
+  await page.clickAt(x, y);
+  await page.waitForText(/Drop message/);
+  await page.clickOn('.links ::-p-text(Delay)');
+  await page.waitFor(`/Writes continue.*a delayed link/.test(${status})`);
+  await saveScreenshot(page, 'playground-message');
+
+  // The worker repeats the run for a fault in the past, which takes longer than a frame.
+  await page.clickOn('[aria-label="Next event"]');
+  await page.clickOn('[aria-label="Previous event"]');
+  const afterKill = await page.evaluate<string>(`new Promise((resolve) => {
+    document.querySelector('.faults button').click();
+    requestAnimationFrame(() => resolve(${status}));
+  })`);
+  assert.doesNotMatch(afterKill, /is the leader/);
+  assert.match(await page.waitForText(/n3 is down/), /Drop message/);
+
+  await page.clickOn('::-p-text(Restart)');
+  await showElection();
+  assert.doesNotMatch(await page.waitForText(/n3 is the leader/), /kill n3|Drop message/);
+
+  await page.evaluate(`location.hash = 'memtable'`);
+  await page.waitForText(/It is the only voter/);
+  await page.clickOn('::-p-text(Wipe disk)');
+  await page.waitFor(`/All data is lost.*n1 is down/.test(${status})`);
+  await page.evaluate(`{
+    const speed = document.querySelector('[type=range]');
+    speed.value = 0;
+    speed.dispatchEvent(new Event('input'));
+  }`);
+  await page.waitFor(`document.querySelector('.play').innerText === 'Pause' || (document.querySelector('.play').click(), false)`);
+  await page.waitFor(`parseFloat(document.querySelector('.clock').innerText) > 4`);
+  assert.match(await page.evaluate(status), /^All data is lost/);
 });
 
 test('“Copy link” leads to the run with the faults of the user, and reports a clipboard that is denied', async (t) => {

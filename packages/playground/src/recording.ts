@@ -65,6 +65,8 @@ export class Recording {
   #notes: Timestamped<Note>[] = [];
   /** All links that are cut, at each moment at which that changes. */
   #cutLinks: Timestamped<readonly Link[]>[] = [];
+  /** Likewise, all links that have added latency. */
+  #delayedLinks: Timestamped<readonly Link[]>[] = [];
   #clients = 0;
   /** Each term's leader, with the time at which it was first seen. */
   #leaders: Timestamped<{ readonly member: number; readonly term: number }>[] = [];
@@ -104,6 +106,7 @@ export class Recording {
       if (operation.completion && operation.completion.atMs > ms) operation.completion = undefined;
     this.#notes = this.#notes.filter(({ atMs }) => atMs <= ms);
     this.#cutLinks = this.#cutLinks.filter(({ atMs }) => atMs <= ms);
+    this.#delayedLinks = this.#delayedLinks.filter(({ atMs }) => atMs <= ms);
     this.#leaders = this.#leaders.filter(({ atMs }) => atMs <= ms);
   }
 
@@ -131,6 +134,15 @@ export class Recording {
   cutIntervals(fromMs: number, toMs: number): CutInterval[] {
     const changes = this.#cutLinks.slice(Math.max(0, upperBound(this.#cutLinks, fromMs) - 1), upperBound(this.#cutLinks, toMs));
     return changes.map(({ atMs, value }, i) => ({ fromMs: atMs, toMs: changes[i + 1]?.atMs ?? toMs, links: value }));
+  }
+
+  delayedLinksAt(ms: number): readonly Link[] {
+    return this.#delayedLinks[upperBound(this.#delayedLinks, ms) - 1]?.value ?? [];
+  }
+
+  /** It is false for a message that was discarded with the rest of its run. */
+  has(message: RecordedMessage): boolean {
+    return this.#messagesByNumber.get(message.number) === message;
   }
 
   messages(fromMs: number, toMs: number): readonly RecordedMessage[] {
@@ -212,15 +224,10 @@ export class Recording {
         if (sent) [sent.lostMs, sent.lostBefore] = [event.atMs, event.lostBefore];
         return;
       }
-      case 'link': {
-        const { atMs, from, to, isCut } = event;
-        const last = this.#cutLinks.at(-1);
-        const others = (last?.value ?? []).filter((link) => link.from !== from || link.to !== to);
-        // A partition cuts many links at one moment.
-        if (last?.atMs === atMs) this.#cutLinks.pop();
-        this.#cutLinks.push({ atMs, value: isCut ? [...others, { from, to }] : others });
-        return;
-      }
+      case 'link':
+        return recordLink(this.#cutLinks, event, event.isCut);
+      case 'delay':
+        return recordLink(this.#delayedLinks, event, event.byMs > 0);
       case 'member': {
         const { member, atMs, view } = event;
         (this.#views[member] ??= []).push({ atMs, value: view });
@@ -240,6 +247,19 @@ export class Recording {
         this.#notes.push({ atMs: event.atMs, value: { source: event.source, text: event.text } });
     }
   }
+}
+
+/** Adds a link to the latest list of `changes`, or removes it. */
+function recordLink(
+  changes: Timestamped<readonly Link[]>[],
+  { atMs, from, to }: Link & { readonly atMs: number },
+  isListed: boolean,
+): void {
+  const last = changes.at(-1);
+  const others = (last?.value ?? []).filter((link) => link.from !== from || link.to !== to);
+  // A partition cuts many links at one moment.
+  if (last?.atMs === atMs) changes.pop();
+  changes.push({ atMs, value: isListed ? [...others, { from, to }] : others });
 }
 
 function stateOf({ state, role }: MemberView): StateInterval['state'] {

@@ -77,7 +77,8 @@ function Simulation(props: AppProps): ComponentChild {
     'div',
     { class: 'simulation' },
     h('div', { class: 'dock' }, h(Controls, props), h(FaultPanel, props)),
-    h('p', { class: 'state', role: 'status' }, ...(message ? [h(Message, { ...props, message })] : statusLine(player))),
+    h('p', { class: 'state', role: 'status' }, ...statusLine(player)),
+    message && h(Message, { ...props, message }),
     h(Cluster, {
       ...moment,
       width: timelineWidth,
@@ -136,7 +137,7 @@ function Controls({ player }: AppProps): ComponentChild {
     h('button', { class: 'play', onClick: () => player.play(!isPlaying), title: 'Shortcut: Space' }, isPlaying ? 'Pause' : 'Play'),
     h('button', { onClick: () => player.stepBack(), title: 'Shortcut: ←', 'aria-label': 'Previous event' }, '←'),
     h('button', { onClick: () => player.step(), title: 'Shortcut: →', 'aria-label': 'Next event' }, '→'),
-    h('button', { onClick: () => player.restart() }, 'Restart'),
+    h('button', { onClick: () => player.restart(), title: 'Start again, without your own faults' }, 'Restart'),
     h(
       'label',
       {},
@@ -238,8 +239,8 @@ function Message({
     onMessage(undefined);
   };
   return h(
-    'span',
-    {},
+    'p',
+    { class: 'message', role: 'status' },
     `n${from + 1} → n${to + 1}, ${latency}: ${description} `,
     lostMs === undefined &&
       player.isEditable &&

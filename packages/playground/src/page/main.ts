@@ -29,6 +29,7 @@ const player = new Player({ send: (command) => worker?.postMessage(command), onC
 /** Replaces the worker, which immediately stops any simulation that the old one was running. */
 function restartWorker(): void {
   worker?.terminate();
+  player.forgetCommands();
   worker = new Worker('worker.js', { type: 'module' });
   worker.onmessage = ({ data }: MessageEvent<Update>) => {
     player.receive(data);
@@ -139,6 +140,7 @@ const narrow = matchMedia('(max-width: 760px)');
 
 function draw(): void {
   const isNarrow = narrow.matches;
+  if (selectedMessage && !player.recording.has(selectedMessage)) selectedMessage = undefined;
   const width = Math.min(1280, innerWidth) - (isNarrow ? 32 : 80);
   const props = {
     player,

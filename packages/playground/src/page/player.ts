@@ -51,6 +51,14 @@ export class Player {
   #isGuided = false;
   /** The time of the user's earliest fault. */
   #changedMs = Infinity;
+  #hasOwnFaults = false;
+  /** Opens the run again, as it was before the user's faults. */
+  #reopen: (() => void) | undefined;
+  /** The worker answers each command that changes the run with a `rewind`, and later with the events of the changed run. */
+  #awaitedRewinds = 0;
+  #isAwaitingChange = false;
+  /** Until the worker has begun the run that was opened last, its updates belong to the one before. */
+  #isOpening = false;
 
   constructor(options: PlayerOptions) {
     this.#options = options;
@@ -73,6 +81,11 @@ export class Player {
     return this.atMs < this.simulatedMs - Math.max(25, 3 * LOOKAHEAD_MS * this.speed);
   }
 
+  /** Whether the recording still lacks the effect of the latest fault, for which the worker may have to repeat the whole run. */
+  get isAwaitingChange(): boolean {
+    return this.#isAwaitingChange;
+  }
+
   /** Whether a fault can be injected at the playhead. */
   get isEditable(): boolean {
     return this.scene !== undefined || (this.isComplete && this.readOnlyReason === undefined);
@@ -89,11 +102,17 @@ export class Player {
     return `Faults can be injected from ${(fromMs / 1000).toFixed(3)} s to ${(toMs / 1000).toFixed(3)} s, when the simulator starts to heal the cluster.`;
   }
 
+  /** Must be called when the worker is replaced, because the new one answers none of the earlier commands. */
+  forgetCommands(): void {
+    this.#awaitedRewinds = 0;
+    this.#isOpening = false;
+  }
+
   /** Stops playback and discards the recording. */
   close(): void {
     this.recording.truncateAfter(-1);
-    this.error = this.scene = this.#lesson = undefined;
-    this.#isGuided = false;
+    this.error = this.scene = this.#lesson = this.#reopen = undefined;
+    this.#isGuided = this.#hasOwnFaults = false;
     this.#changedMs = Infinity;
     this.isComplete = false;
     this.simulatedMs = this.atMs = 0;
@@ -107,12 +126,13 @@ export class Player {
     this.scene = scene;
     this.#requestedMs = Math.ceil(fromMs);
     this.atMs = fromMs;
-    this.#options.send({ kind: 'open', scene, toMs: this.#requestedMs });
+    this.#change({ kind: 'open', scene, toMs: this.#requestedMs });
   }
 
   openLesson(lesson: Lesson): void {
     this.open(lesson.scene, lesson.fromMs);
     this.#lesson = lesson;
+    this.#reopen = () => this.openLesson(lesson);
     this.restart();
     this.play(true);
   }
@@ -122,11 +142,18 @@ export class Player {
     this.open(scene, Math.max(0, (scene.faults.at(-1)?.atMs ?? 2000) - 200));
     this.#lesson = { fromMs: 0, speed: 0.1, closeUps: [] };
     this.#changedMs = 0;
+    this.#reopen = () => this.openShared(scene);
     this.#guideFrom(this.atMs);
     this.play(true);
   }
 
+  /** Goes back to the beginning, and drops the user's faults. */
   restart(): void {
+    if (this.#hasOwnFaults) {
+      const { isPlaying } = this;
+      this.#reopen?.();
+      this.play(isPlaying);
+    }
     if (this.#lesson === undefined) this.goTo(0);
     else this.#guideFrom(this.#lesson.fromMs);
   }
@@ -150,7 +177,8 @@ export class Player {
     this.#isLab = file.lab !== undefined;
     this.atMs = file.lab?.failedAtMs ?? 0;
     this.#requestedMs = Infinity;
-    this.#options.send({ kind: 'replay', file });
+    this.#reopen = () => this.openRecordingFile(file);
+    this.#change({ kind: 'replay', file });
   }
 
   /**
@@ -167,23 +195,28 @@ export class Player {
     // A replay runs to its end without further commands.
     if (this.scene) this.#requestedMs = atMs;
     this.isComplete = false;
-    this.#options.send({ kind: isNow ? 'inject-now' : 'inject', fault: { ...fault, atMs } });
+    this.#hasOwnFaults = true;
+    this.#change({ kind: isNow ? 'inject-now' : 'inject', fault: { ...fault, atMs } });
     // The user did not ask for this pause, and wants to see what the fault does.
     if (isHeld) this.play(true);
   }
 
   receive(update: Update): void {
+    if (update.kind === 'rewind') this.#awaitedRewinds--;
+    if (this.#isOpening && (update.kind === 'events' || (update.kind === 'rewind' && update.atMs >= 0))) return;
     if (update.kind === 'error') {
       this.error = update.message;
-      this.isPlaying = false;
+      this.isPlaying = this.#isAwaitingChange = false;
     } else if (update.kind === 'write-trace') {
       this.recording.add(update.events);
     } else if (update.kind === 'rewind') {
       this.recording.truncateAfter(update.atMs);
+      this.#isOpening = false;
       this.scene = update.scene;
       this.simulatedMs = Math.max(0, Math.min(this.simulatedMs, update.atMs));
     } else {
       this.recording.add(update.events);
+      if (this.#awaitedRewinds <= 0) this.#isAwaitingChange = false;
       this.simulatedMs = update.nowMs;
       this.checkResult = update.checkResult;
       this.isComplete = update.isEnd === true;
@@ -237,6 +270,14 @@ export class Player {
     this.isPlaying = false;
     this.#isStepping = false;
     this.goTo(this.recording.lastBefore(this.atMs) ?? 0);
+  }
+
+  #change(command: Command): void {
+    this.#awaitedRewinds++;
+    this.#isAwaitingChange = true;
+    this.#isOpening ||= command.kind === 'open' || command.kind === 'replay';
+    this.#options.send(command);
+    this.#options.onChange();
   }
 
   #guideFrom(ms: number): void {

@@ -9,6 +9,7 @@ export function statusLine(player: Player): ComponentChild[] {
   const { atMs, simulatedMs: worldMs } = player;
   if (worldMs < Math.floor(atMs))
     return [h('strong', {}, 'Simulating…'), ` ${(worldMs / 1000).toFixed(1)} of ${(atMs / 1000).toFixed(1)} s`];
+  if (player.isAwaitingChange) return [h('strong', {}, 'Simulating…')];
   // The members of a run that breaks a guarantee often look healthy.
   if (player.checkResult.violation !== undefined)
     return [h('strong', { class: 'danger' }, 'This run violates a guarantee.'), ' The checker’s report is below the timeline.'];

@@ -16,6 +16,11 @@ const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
 /** A leader that can commit does so within this time, even through slow disks and links. */
 const COMMIT_MS = 1000;
 
+/** These scenes heal all their delays at once. */
+function hasDelay({ faults }: Scene, nowMs: number): boolean {
+  return faults.findLast(({ kind, atMs }) => atMs <= nowMs && (kind === 'slow-link' || kind === 'mend'))?.kind === 'slow-link';
+}
+
 /** Checks every millisecond up to `untilMs`, and returns the distinct statuses in order. */
 async function checkedStatuses(scene: Scene, untilMs: number): Promise<string[]> {
   await preloadServer();
@@ -45,6 +50,7 @@ async function checkedStatuses(scene: Scene, untilMs: number): Promise<string[]>
     }
     const hasCut = machines.some((a) => machines.some((b) => network.isCut(a.index, b.index)));
     check(text.includes('cut link') === hasCut, 'the network differs');
+    check(text.includes('delayed link') === hasDelay(scene, runner.nowMs), 'the delays differ');
     const voters = leader?.raft.configuration.voters ?? [];
     if (leader?.raft.configuration.outgoing.length === 0) {
       const reached = rafts.filter(
@@ -60,6 +66,7 @@ async function checkedStatuses(scene: Scene, untilMs: number): Promise<string[]>
     }
     if (text.includes('healthy')) {
       check(!hasCut && voters.every((id) => rafts.some(({ raft }) => raft.id === id)), 'a voter is out of reach');
+      check(!hasDelay(scene, runner.nowMs), 'a link is delayed');
       check(!machines.some(({ disk }) => disk.isFull || disk.callMs > 0), 'a disk has a fault');
     }
 

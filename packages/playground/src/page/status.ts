@@ -47,13 +47,15 @@ export function statusAt(moment: Omit<Moment, 'windowMs'>): Status {
   const notes = [
     ...deposed.map(({ name, term }) => `${name} has not yet learned that its term ${term} is over.`),
     ...faults,
-    ...those(members, ({ state }) => state === 'starting', 'is starting', 'are starting'),
+    ...those(members, ({ state, isWiped }) => state === 'starting' && isWiped !== true, 'is starting', 'are starting'),
     ...those(members, ({ disk }) => disk === 'slow', 'has a slow disk', 'have slow disks'),
+    ...linksThatAre('delayed', moment.recording.delayedLinksAt(moment.atMs)),
   ];
   const status = (headline: readonly Span[], ...sentences: string[]): Status => ({ headline, detail: [...sentences, ...notes].join(' ') });
 
   if (leader === undefined) {
-    // A member that is starting may have been wiped, and then needs a majority to rejoin. That cannot be at first, or if it is alone.
+    if (members.length > 0 && members.every(({ isWiped }) => isWiped === true))
+      return status([danger('All data is lost. Writes are blocked.')], 'No member is left to restore it from.');
     const hasHadLeader = moment.recording.leaders.some(({ atMs }) => atMs <= moment.atMs);
     const isBooting = faults.length === 0 && (!hasHadLeader || members.length === 1);
     if (isBooting || running.some(hasMajority)) return status([{ text: 'No leader yet.' }], 'Writes wait for an election.');
@@ -91,13 +93,19 @@ function reachAmong({ voters = [] }: Member, peers: readonly Member[]): Reach | 
 
 /** Describes the faults that can last until somebody repairs them, and keep a cluster from electing a leader. */
 function faultsOf(members: readonly Member[], cuts: readonly Link[]): string[] {
-  const links = new Set(cuts.map(({ from, to }) => `${Math.min(from, to)} ${Math.max(from, to)}`)).size;
   return [
     ...those(members, ({ state }) => state === 'down' || state === 'retired', 'is down', 'are down'),
     ...those(members, ({ state }) => state === 'paused', 'is paused', 'are paused'),
     ...those(members, ({ disk }) => disk === 'full', 'has a full disk', 'have full disks'),
-    ...(links === 0 ? [] : [`The network has ${links === 1 ? 'a cut link' : `${links} cut links`}.`]),
+    ...those(members, ({ isWiped }) => isWiped === true, 'has an empty disk, and must rejoin', 'have empty disks, and must rejoin'),
+    ...linksThatAre('cut', cuts),
   ];
+}
+
+/** Returns a sentence that counts both directions of a link as one, or none if there is no link. */
+function linksThatAre(condition: 'cut' | 'delayed', links: readonly Link[]): string[] {
+  const count = new Set(links.map(({ from, to }) => `${Math.min(from, to)} ${Math.max(from, to)}`)).size;
+  return count === 0 ? [] : [`The network has ${count === 1 ? `a ${condition} link` : `${count} ${condition} links`}.`];
 }
 
 /** Returns a sentence about the members that match, or none if there are none. */

@@ -46,6 +46,8 @@ export class SimulationController {
   #scene: Scene | undefined;
   /** Set once a replay has finished. */
   #replayed: Replayed | undefined;
+  /** A replay cannot be stopped, so a file that is opened meanwhile waits for its end. */
+  #replaying: Promise<void> = Promise.resolve();
   #simulation: InteractiveSimulation | undefined;
   #commands: Command[] = [];
   #toMs = 0;
@@ -112,7 +114,9 @@ export class SimulationController {
     if (run) return this.#showStored(run);
     // A plan without features comes from a simulator whose traces differ, so its hash cannot match.
     const { features } = plan;
-    this.#replay({ ...plan, features: features ?? [] }, features && hash, -1).catch(this.#postError);
+    this.#replaying = this.#replaying
+      .then(() => this.#replay({ ...plan, features: features ?? [] }, features && hash, -1))
+      .catch(this.#postError);
   }
 
   async #traceWrite(seed: number): Promise<void> {
@@ -159,7 +163,7 @@ export class SimulationController {
     // The page counts time from the start of the run, and a plan from the start of its fault phase.
     const atMs = fault.atMs - faultPhase.fromMs;
     const faults = [...plan.faults.filter((each) => each.atMs <= atMs), { ...fault, atMs }];
-    this.#replay({ ...plan, faults }, undefined, fault.atMs - 1).catch(this.#postError);
+    this.#replaying = this.#replay({ ...plan, faults }, undefined, fault.atMs - 1).catch(this.#postError);
   }
 
   #inject(fault: Fault): void {

@@ -15,6 +15,8 @@ export interface MemberView {
   readonly voters?: readonly (readonly string[])[];
   /** Whether the member has applied a NOSPACE alarm, which makes it reject puts. */
   readonly hasSpaceAlarm?: boolean;
+  /** Whether the disk was wiped, and the member has not rejoined yet. */
+  readonly isWiped?: boolean;
   readonly last: number;
   readonly onDisk: number;
   readonly commit: number;
@@ -60,6 +62,8 @@ export type RecordingEvent =
   | { readonly kind: 'lost'; readonly atMs: number; readonly number: number; readonly lostBefore?: number }
   /** One direction of a link was cut, or is open again. */
   | { readonly kind: 'link'; readonly atMs: number; readonly from: number; readonly to: number; readonly isCut: boolean }
+  /** A fault adds this latency to one direction of a link. It is 0 once the link is healed. */
+  | { readonly kind: 'delay'; readonly atMs: number; readonly from: number; readonly to: number; readonly byMs: number }
   | { readonly kind: 'member'; readonly atMs: number; readonly member: number; readonly view: MemberView }
   | {
       readonly kind: 'invoke';

@@ -26,6 +26,7 @@ export function viewOf(machine: Machine, previous: MemberView | undefined, sentT
       ...(previous ?? EMPTY_VIEW),
       state: state === 'down' && (previous?.state ?? 'not-joined') === 'not-joined' ? 'not-joined' : state,
       role: 'follower',
+      isWiped: machine.isWiped,
       disk: condition,
     };
   const { member, storage } = running;
@@ -40,6 +41,7 @@ export function viewOf(machine: Machine, previous: MemberView | undefined, sentT
     id: String(member.id),
     voters: votersOf(member.raft.configuration),
     hasSpaceAlarm: storage.store.alarms.has(pb.AlarmType.NOSPACE),
+    isWiped: false,
     last: lastIndex,
     onDisk,
     commit,

@@ -38,6 +38,7 @@ export class Recorder {
       sent: (delivery) => sink(this.#message(delivery)),
       lost: (number, from, to) => sink({ kind: 'lost', atMs: this.#nowMs, number, lostBefore: this.#firstCutOff(from, to) }),
       linkChanged: (from, to, isCut) => sink({ kind: 'link', atMs: this.#nowMs, from, to, isCut }),
+      delayChanged: (from, to, byMs) => sink({ kind: 'delay', atMs: this.#nowMs, from, to, byMs }),
     };
   }
 

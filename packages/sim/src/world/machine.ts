@@ -96,6 +96,8 @@ export class Machine {
    * losing its disk (`again`).
    */
   joins: 'no' | 'added' | 'again' = 'no';
+  /** Whether `rejoin` has wiped the disk, and no member has run on it since. */
+  isWiped = false;
   /** Whether the data directory was wiped or replaced with a stale copy, without the member being told to rejoin. */
   hasLostState = false;
   /** The probability of preemption. See `ProcessClock`. */
@@ -259,6 +261,7 @@ export class Machine {
   rejoin(): void {
     this.disk.replace();
     this.joins = 'again';
+    this.isWiped = true;
   }
 
   /** Ends the process. With `killed`, the machine and its page cache survive; any other mode is a power failure. */

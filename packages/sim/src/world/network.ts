@@ -39,6 +39,8 @@ export interface NetworkObserver {
   lost(number: number, from: number, to: number): void;
   /** Called when an open link is cut, and when its last cut ends. */
   linkChanged(from: number, to: number, isCut: boolean): void;
+  /** Called when the latency that a fault adds to a link changes. */
+  delayChanged(from: number, to: number, byMs: number): void;
 }
 
 interface Link {
@@ -137,7 +139,8 @@ export class Network {
   /** Removes all cuts, clogs and added latency from a link. */
   heal(from: number, to: number): void {
     const link = this.#link(from, to);
-    link.cloggedUntilMs = link.extraDelayMs = 0;
+    link.cloggedUntilMs = 0;
+    this.slow(from, to, 0);
     link.healCount++;
     this.#setCuts(link, 0);
   }
@@ -147,7 +150,9 @@ export class Network {
   }
 
   slow(from: number, to: number, byMs: number): void {
-    this.#link(from, to).extraDelayMs = byMs;
+    const link = this.#link(from, to);
+    if (link.extraDelayMs !== byMs) this.observer?.delayChanged(from, to, byMs);
+    link.extraDelayMs = byMs;
   }
 
   clog(from: number, to: number, forMs: number): void {

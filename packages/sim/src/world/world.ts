@@ -257,6 +257,7 @@ export class World extends Cluster<SimulatedTime> {
     const machine = this.hostOf(process);
     if (machine.process !== process) return;
     super.onStarted(process, running);
+    machine.isWiped = false;
     const { storage } = running;
     this.#raftChecker(storage.log.identity.clusterId).onStart(machine.index, storage);
   }
