@@ -75,6 +75,7 @@ export async function writeApiDocs(root, folder, navigationLinks, guides = {}) {
     tsconfig: `${types}/tsconfig.json`,
     readme: `${root}/scripts/package/front-page.md`,
     navigationLinks,
+    customCss: fileURLToPath(new URL('touch.css', import.meta.url)),
     excludeInternal: true,
     excludeExternals: true,
     disableSources: true,

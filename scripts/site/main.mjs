@@ -15,7 +15,9 @@ Usage:
 Options:
   --base PATH    the path at which a host will serve the site, such as /distrokv/ (default /)
   --out DIR      write to DIR, which must be empty or hold an earlier build (default site/)
-  --port N       the port for --serve (default 4281)`;
+  --port N       the port for --serve (default 4281)
+
+If DISTROKV_REPOSITORY is an address such as https://HOST/OWNER/NAME, the pages give the command that clones it.`;
 
 const root = resolve(import.meta.dirname, '../..');
 

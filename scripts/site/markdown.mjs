@@ -106,6 +106,12 @@ function rewrite({ tokens, Token }, file, plan, linkedFiles) {
   const { blocks, names } = plan.apiLinks[file] ?? { blocks: {}, names: {} };
   /** A name is linked once in each section. */
   const linked = new Set();
+  /** @type {(href: string, content: Token) => Token[]} */
+  const linkTo = (href, content) => {
+    const open = new Token('link_open', 'a', 1);
+    leaveApplication(open, href);
+    return [open, content, new Token('link_close', 'a', -1)];
+  };
   for (const [i, token] of tokens.entries()) {
     if (token.type === 'heading_open') linked.clear();
     if (token.type === 'fence') {
@@ -122,15 +128,16 @@ function rewrite({ tokens, Token }, file, plan, linkedFiles) {
         mayLink = child.type === 'link_close' && tokens[i - 1].type !== 'heading_open';
       if (child.type === 'image') {
         const picture = resolveLink(file, child.attrGet('src') ?? '');
-        if (picture !== undefined) child.attrSet('src', `/${safePath(picture.path)}`);
+        if (picture === undefined) return [child];
+        child.attrSet('src', `/${safePath(picture.path)}`);
+        // A picture shrinks to fit a phone, so it links to itself at full size.
+        return mayLink ? linkTo(plan.base + safePath(picture.path), child) : [child];
       }
       if (child.type !== 'code_inline' || !mayLink || !Object.hasOwn(names, child.content) || linked.has(child.content)) return [child];
       // In a table, a plain word is more often a field or a state than the method of that name.
       if (tokens[i - 1].type === 'td_open' && /^[a-z]+$/.test(child.content)) return [child];
       linked.add(child.content);
-      const open = new Token('link_open', 'a', 1);
-      leaveApplication(open, `${plan.base}api/${names[child.content]}`);
-      return [open, child, new Token('link_close', 'a', -1)];
+      return linkTo(`${plan.base}api/${names[child.content]}`, child);
     });
   }
 }

@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 import Slugger from 'github-slugger';
 import MarkdownIt from 'markdown-it';
+import { repositoryAddress } from '../package/repository-address.mjs';
 import { Failure } from '../processes.mjs';
 
 /**
@@ -38,14 +39,29 @@ export function readPages(root, files) {
   const markdown = new Set(files.filter((file) => file.endsWith('.md')));
   const wanted = new Set([...markdown].filter((file) => /^(README\.md$|docs\/|examples\/)/.test(file)));
   const pages = new Map();
+  const address = repositoryAddress();
   // The loop also visits what it adds to the set.
   for (const file of wanted) {
-    const page = parsePage(file, readFileSync(`${root}/${file}`, 'utf8'));
+    const page = parsePage(file, withCloneCommand(readFileSync(`${root}/${file}`, 'utf8'), address));
     pages.set(file, page);
     for (const { path } of linksIn(file, page.tokens))
       for (const linked of [path, posix.join(path, 'README.md')]) if (markdown.has(linked)) wanted.add(linked);
   }
   return pages;
+}
+
+/**
+ * Adds the command that gets the code wherever a page asks for a clone. Unlike GitHub, the site has no button for that.
+ *
+ * @param {string} text
+ * @param {string | undefined} address The address of the repository, if the build knows it.
+ */
+export function withCloneCommand(text, address) {
+  if (address === undefined) return text;
+  return text.replace(
+    /\bclone\s+of\s+(?:this\s+repository|the\s+repository|DistroKV)\b/g,
+    (words) => `${words} (\`git clone ${address}.git\`)`,
+  );
 }
 
 /**

@@ -9,8 +9,10 @@ import { after, before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { Browser, type Page } from '../support/browser.ts';
 import { repository, temporaryDirectory } from '../support/cluster.ts';
+import { saveScreenshot } from '../support/dashboard.ts';
 
 const BASE = '/some/path/';
+const ADDRESS = 'https://git.example/someone/store';
 const main = path.join(repository, 'scripts/site/main.mjs');
 const load = <T>(name: string): Promise<T> => import(pathToFileURL(path.join(repository, 'scripts', name)).href) as Promise<T>;
 const folder = temporaryDirectory();
@@ -19,7 +21,10 @@ let server: Server | undefined;
 let site: string;
 
 before(async () => {
-  execFileSync(process.execPath, [main, '--base', BASE, '--out', folder], { stdio: 'pipe' });
+  execFileSync(process.execPath, [main, '--base', BASE, '--out', folder], {
+    stdio: 'pipe',
+    env: { ...process.env, DISTROKV_REPOSITORY: ADDRESS },
+  });
   const { serveFolder } = await load<{ serveFolder: (folder: string, port: number, base: string) => Promise<Server> }>(
     'playground/serve.mjs',
   );
@@ -125,14 +130,41 @@ test('a reload keeps the place in a guide, and the copy of a terminal session ha
   assert.equal(await page.evaluate('navigator.clipboard.readText()'), 'distrokv queue jobs queues/mails');
 });
 
-test('pages with wide tables, pictures and code fit a phone', async (t) => {
+test('pages with wide tables, pictures and code fit a phone, and show their copy buttons without a pointer', async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
-  const page = await browser.open(site, { width: 390 });
-  for (const address of ['', 'docs/reference/configuration.html', 'docs/course/04-election.html', 'examples/invoices.mjs.html']) {
+  const page = await browser.open(site, { width: 390, height: 760 });
+  const [pictures, buttons] = ['.vp-doc img', '.vp-doc button.copy, pre > button'];
+  const all = (selector: string): string => `[...document.querySelectorAll('${selector}')]`;
+  const firstOfPages = {
+    'index.html': buttons,
+    'docs/reference/configuration.html': 'table',
+    'docs/course/04-election.html': pictures,
+    'docs/course/06-commit.html': 'img[src$="figure-8.svg"]',
+    'examples/invoices.mjs.html': buttons,
+    'api/functions/distrokv.open.html': buttons,
+  };
+  for (const [address, first] of Object.entries(firstOfPages)) {
     await page.navigate(site + address);
+    await page.evaluate(`${all(first)}[0].scrollIntoView({ block: 'center' })`);
+    await page.waitFor(`${all(pictures)}.every((picture) => picture.complete)`);
+    await saveScreenshot(page, `site-${path.basename(address, '.html')}`);
     assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390, address);
+    assert.ok(await page.evaluate(`${all(buttons)}.every((button) => getComputedStyle(button).opacity === '1')`), address);
+    assert.ok(await page.evaluate(`${all(pictures)}.every((picture) => picture.getBoundingClientRect().right <= 390)`), address);
+    assert.ok(await page.evaluate(`${all(pictures)}.every((picture) => picture.closest('a')?.href === picture.src)`), address);
   }
+});
+
+test('a page that asks for a clone gives the command, but only if the build knows the address', async () => {
+  const command = `git clone ${ADDRESS}.git`;
+  for (const file of ['index.html', 'README.md', 'docs/getting-started.html', 'docs/guides/typescript.html', 'docs/course/index.html'])
+    assert.ok(read(file).includes(command), file);
+  assert.ok(/id="use-it-in-a-node-application".*?language-js/s.exec(read('index.html'))?.[0].includes(command));
+
+  const { withCloneCommand } = await load<{ withCloneCommand: (text: string, address?: string) => string }>('site/repository.mjs');
+  const readme = fs.readFileSync(path.join(repository, 'README.md'), 'utf8');
+  assert.equal(withCloneCommand(readme, undefined), readme);
 });
 
 /** Questions in a user's words, with the pages that answer them. */
