@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { createClient } from '@distrokv/client';
 import { PermanentError, connect, text } from '@distrokv/kv';
 import { Browser, type Page } from '../support/browser.ts';
-import { STEADY_LEADER, TestCluster } from '../support/cluster.ts';
+import { STEADY_LEADER, TestCluster, freePorts } from '../support/cluster.ts';
 import { BUTTONS, type Point, checkBothWidths, press, pressTwice, saveScreenshot, settle, typeInto } from '../support/dashboard.ts';
 import { waitUntil } from '../support/wait.ts';
 
@@ -71,11 +71,15 @@ test('no button of any page acts twice, or destroys something, on a double click
     }
   }
   t.diagnostic(`${[...pressed].join(', ')}; asking: ${asking.join(', ')}; writing: ${writing.join(', ')}`);
-  for (const label of ['Delete', 'Delete folder', 'Restore this version', 'Cancel job', 'Retry all', 'Remove'])
+  for (const label of ['Delete', 'Delete folder', 'Restore this version', 'Cancel job', 'Retry', 'Retry all', 'Run now', 'Remove'])
     assert.ok(asking.includes(label), label);
-  assert.doesNotMatch(writing.join(), /Delete|Restore|Cancel|Remove/);
+  // Only a change that can be undone, or that leaves nothing behind, needs no question.
+  assert.deepEqual(
+    writing.filter((label) => !['Save', 'Pause', 'Resume', 'Send test write'].includes(label)),
+    [],
+  );
   const { waiting, delayed, dead } = await mails.counts();
-  assert.deepEqual([await kv.get('app/color'), waiting + delayed, dead], ['blue', 2, 2]);
+  assert.deepEqual([await kv.get('app/color'), waiting, delayed, dead], ['blue', 0, 1, 3]);
 });
 
 test('members are changed only after a question, and a save without a quorum says what is known', async (t) => {
@@ -136,4 +140,18 @@ test('members are changed only after a question, and a save without a quorum say
     await settle(page);
     return page.evaluate<boolean>(`document.body.innerText.includes('was removed from the cluster')`);
   });
+});
+
+test('a learner is promoted only after a question', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip(NO_BROWSER);
+  await using cluster = await TestCluster.start(1);
+  const page = await browser.open(`http://${cluster.endpoint(0)}/`);
+  await press(page, 'Manage members');
+  await typeInto(page, '[name=url]', `http://127.0.0.1:${(await freePorts(1))[0]}\n`);
+  await press(page, 'Promote to voter');
+  await page.waitForText(/A voter cannot become a learner again/);
+  assert.equal(page.requests.filter((url) => url.endsWith('member/promote')).length, 0);
+  await page.clickOn('dialog .danger');
+  await page.waitForText(/The learner has not caught up/);
 });

@@ -8,7 +8,7 @@ import { bytes, connect, json, text, tuple } from 'distrokv';
 import { cbor } from 'distrokv/cbor';
 import { Browser, type Page } from '../support/browser.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { checkBothWidths, press, pressTwice, signIn, typeInto } from '../support/dashboard.ts';
+import { checkBothWidths, press, pressTwice, settle, signIn, typeInto } from '../support/dashboard.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const NO_BROWSER = 'install Chromium (Debian package chromium)';
@@ -217,6 +217,72 @@ test('a deleted key can be restored or created again, whoever has deleted it', a
   await typeInto(page, 'textarea', 'green');
   await press(page, 'Save');
   assert.doesNotMatch(await page.waitForText(/green[^]*History/), /deleted|does not exist/);
+
+  // The history goes on behind each deletion, however long ago that was.
+  await kv.delete('color');
+  for (let i = 0; i < 20; i++) await kv.set('other', '');
+  await kv.set('color', 'red');
+  await visit(page, 'other');
+  await visit(page, 'color');
+  await press(page, 'Show previous versions');
+  await page.waitForText(
+    /red[^]*History[^]*deleted at revision \d+ green[^]*deleted at revision \d+ blue[^]*removed by history compaction/,
+  );
+  await checkBothWidths(page, 'history-deleted');
+});
+
+test('a folder and a search stay current, whoever changes the keys', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip(NO_BROWSER);
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  for (const key of ['app/a', 'app/b', 'app/sub/1']) await kv.set(key, 'tea');
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#keys/app/`);
+  const listShows = (pattern: RegExp): Promise<void> => page.waitFor(`${pattern}.test(document.querySelector('.keys-list')?.innerText)`);
+  await listShows(/^▸ sub\/\s+1\s+a\s+b\s*$/);
+  await Promise.all([kv.delete('app/a'), kv.set('app/c', 'tea'), kv.set('app/sub/2', 'milk')]);
+  await listShows(/^▸ sub\/\s+2\s+b\s+c\s*$/);
+
+  await typeInto(page, '[type=search]', 'tea\n');
+  await listShows(/^3 matches/);
+  for (const label of ['app/b', 'Delete', 'Delete the key']) await press(page, label);
+  await listShows(/^2 matches.*\s+app\/c\s+app\/sub\/1\s*$/);
+  await kv.set('app/d', 'green tea');
+  await listShows(/^3 matches[^]*app\/d/);
+});
+
+test('a question takes the caret out of a large draft, and a draft that is too large is refused with the way on', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip(NO_BROWSER);
+  await using cluster = await TestCluster.start(1);
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#keys/`);
+  await press(page, 'New key');
+  await typeInto(page, '[name=key]', 'large');
+  const fill = (bytes: number): Promise<unknown> =>
+    page.evaluate(`{
+      const area = document.querySelector('textarea');
+      area.value = 'x'.repeat(99).concat('\\n').repeat(${bytes / 100});
+      area.dispatchEvent(new Event('input', { bubbles: true }));
+    }`);
+  await typeInto(page, 'textarea', 'x');
+  await fill(1_000_000);
+  await press(page, 'Discard');
+  await page.waitForText(/Discard your draft/);
+  // A caret that is left in the draft costs a quarter of a core.
+  assert.equal(await page.evaluate('getSelection().rangeCount'), 0);
+  await press(page, 'Cancel');
+
+  // The server checks a command, a gRPC message and an HTTP body, each against a higher limit.
+  for (const bytes of [1_600_000, 2_200_000, 3_300_000]) {
+    await fill(bytes);
+    await press(page, 'Save');
+    await settle(page);
+    assert.match(
+      await page.evaluate(`document.querySelector('.new-key [role=alert]').innerText`),
+      /^This is larger .* --max-request-bytes/,
+    );
+  }
 });
 
 test('a draft outlives another key, a deletion and a session, and the next user sees neither it nor the queues', async (t) => {

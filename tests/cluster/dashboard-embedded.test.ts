@@ -9,9 +9,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { indexed, json, open } from 'distrokv';
-import { Browser } from '../support/browser.ts';
+import { Browser, type Page } from '../support/browser.ts';
 import { distrokv, freePorts } from '../support/cluster.ts';
-import { clickButton, saveScreenshot } from '../support/dashboard.ts';
+import { clickButton, saveScreenshot, typeInto } from '../support/dashboard.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'dashboard-'));
@@ -106,7 +106,7 @@ test('a browser shows and edits a shared store, refuses to bypass an index, and 
   await page.waitForText(/settings\/[^]*users\//);
   assert.equal(await page.evaluate('location.search + document.cookie'), '');
 
-  const refusal = /"users\/" is an indexed space/;
+  const refusal = /"users\/" is an indexed space, and the dashboard cannot update its indexes\..* --invalidate-indexes, .* migrate\.\n/;
   const type = (selector: string, text: string): Promise<unknown> =>
     page.evaluate(`{
       const field = document.querySelector('${selector}');
@@ -165,4 +165,32 @@ test('a browser shows and edits a shared store, refuses to bypass an index, and 
   // `localhost` is another origin, so it stands for a browser that never had the key.
   await foreign.navigate(url.href.replace('127.0.0.1', 'localhost'));
   await foreign.waitForText(/Each address works only once/);
+});
+
+test('an open tab says that the command has stopped or restarted, and keeps its draft', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  const path = join(directory, 'restarted');
+  await using kv = await open(path, { shared: true });
+  await kv.set('color', 'blue');
+  const port = String((await freePorts(1))[0]);
+  let page: Page;
+  {
+    await using first = await startDashboard(path, '--port', port);
+    page = await browser.open((await first.address(0)).href);
+    for (const label of ['color', 'Edit']) await clickButton(page, label);
+    await typeInto(page, 'textarea', 'ish');
+  }
+  await page.waitForText(/"distrokv dashboard" does not answer\. If it has stopped, start it again/);
+  await saveScreenshot(page, 'embedded-stopped');
+  await using second = await startDashboard(path, '--port', port);
+  await page.waitForText(/Open the address that "distrokv dashboard" has printed last.* a restart of the command/);
+  await saveScreenshot(page, 'embedded-restarted');
+
+  const other = await browser.open((await second.address(0)).href);
+  await other.waitForText(/color/);
+  await other.close();
+  await clickButton(page, 'Save');
+  await page.waitForText(/Saved\./);
+  assert.equal(await kv.get('color'), 'blueish');
 });

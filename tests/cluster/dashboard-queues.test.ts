@@ -42,7 +42,7 @@ test('the dashboard shows queues and retries dead jobs, opens folder chains, and
 
   await clickButton(page, 'Pause');
   await page.waitForText(/The queue is paused/);
-  await press(page, 'Retry');
+  for (const label of ['Retry', 'Retry the job']) await press(page, label);
   await page.waitForText(/2\s+Waiting[^]*2\s+Dead/);
   await press(page, 'Retry all');
   await clickButton(page, 'Retry them');
@@ -96,7 +96,7 @@ test("the dashboard shows a dead job's group, and retries it at the end of that 
   await page.waitForText(/Dead jobs[^]*Group é\/%2F<img src onerror=alert\(1\)>\s+1 attempt[^]*no account/);
   assert.equal(await page.evaluate('document.querySelectorAll("main img").length'), 0);
   await saveScreenshot(page, 'queue-group');
-  await press(page, 'Retry');
+  for (const label of ['Retry', 'Retry the job']) await press(page, label);
   await page.waitForText(/3\s+Waiting[^]*No dead jobs/);
 
   assert.equal((await events.get(id))?.group, group);
@@ -220,7 +220,20 @@ test('every queue is listed, a wrong name is no queue, and a job is found by its
   await page.waitFor(`document.querySelectorAll('tbody tr').length === 1`);
   await page.pressEnter();
 
-  await typeInto(page, '[name=text]', 'MÜLLER\n');
+  // The first search cannot end before the second is sent.
+  await page.waitFor(`document.querySelector('[name=text]') !== null`);
+  await page.evaluate(`{
+    const [send, sent] = [fetch, Promise.withResolvers()];
+    window.fetch = (...request) => sent.promise.then(() => send(...request));
+    window.release = sent.resolve;
+  }`);
+  await typeInto(page, '[name=text]', 'Meier\n');
+  await page.waitFor(`document.querySelector('[aria-label="Found jobs"] .outcome.busy') !== null`);
+  await typeInto(page, '[name=text]', 'mail-7\n', { replaces: true });
+  await page.evaluate('release()');
+  assert.match(await page.waitForText(/(Found \d+ of 300 jobs|see others)\.\s+mail-/), /Found 1 of 300 jobs\.\s+mail-7\s/);
+
+  await typeInto(page, '[name=text]', 'MÜLLER\n', { replaces: true });
   await page.waitForText(/Found 1 of 300 jobs\.\s+mail-280/);
   await page.evaluate(`document.querySelector('[aria-label="Found jobs"] summary').click()`);
   await page.waitForText(/"to": "Müller"/);
@@ -245,19 +258,60 @@ test('the dashboard shows the steps of a job, and runs, retries and cancels it',
   });
 
   const page = await browser.open(`http://${cluster.endpoint(0)}/#queues/queues/orders`);
-  await page.waitForText(/Group ada waits for job [^]*Delayed jobs[^]*Continues at/);
+  await page.waitForText(/Group ada waits for job [^]*Delayed jobs[^]*Waits for the message "rating" until/);
   await page.evaluate(`document.querySelector('[aria-label="Delayed jobs"] summary').click()`);
   await page.waitForText(/charge: "<img src onerror=alert\(1\)>"\s+rating: waits for its message until/);
   await saveScreenshot(page, 'queue-steps');
   await clickButton(page, 'Run now');
+  await page.waitForText(/without its message "rating"\?\s+The wait times out now, and the message is refused/);
+  await checkBothWidths(page, 'queue-run-now');
+  assert.equal((await orders.get(id))?.waitingFor?.name, 'rating');
+  await clickButton(page, 'Time out the wait');
   await page.waitForText(/Dead jobs[^]*order 7 has no rating/);
   await worker[Symbol.asyncDispose]();
-  await clickButton(page, 'Retry');
+  for (const label of ['Retry', 'Retry the job']) await clickButton(page, label);
   await page.waitForText(/1\s+Waiting[^]*No dead jobs/);
   assert.equal((await orders.get(id))?.steps?.length, 2);
   await clickButton(page, 'Cancel job');
   await clickButton(page, 'Delete the job');
   await waitUntil('the job and its steps are deleted', async () => (await kv.count({ prefix: 'queues/' })) === 0);
+});
+
+test('each of many blocked groups can be found, and "Run now" ends only the wait that it has named', { timeout: HANG_MS }, async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  const orders = kv.queue('orders', text, { steps: true });
+  for (let i = 0; i < 30; i++) await orders.send('order', { group: `shop/${i}`, id: `first-${i}` });
+  await Promise.all(Array.from({ length: 25 }, () => orders.send('order', { group: 'shop/2' })));
+  await using _worker = orders.work(async (_, job) => {
+    await job.sleep('cool off', '1h');
+    await job.receive('payment', { timeout: '1d' });
+  });
+  await waitUntil('all groups are blocked', async () => (await orders.counts()).delayed === 30);
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#queues/orders`);
+  const [blocked, found] = ['[aria-label="Blocked groups"]', '[aria-label="Found jobs"]'];
+  const listed = new Set<string>();
+  for (const start of [1, 11, 21]) {
+    if (start > 1) await press(page, 'Next', blocked);
+    await page.waitForText(new RegExp(`${start} to ${start + 9} of 30`));
+    for (const id of await page.evaluate<string[]>(`[...document.querySelectorAll('${blocked} code')].map((id) => id.innerText)`))
+      listed.add(id);
+  }
+  assert.equal(listed.size, 30);
+  await typeInto(page, '[name=text]', 'shop/2\n');
+  await page.waitForText(/see others\.\s+first-2\s+Group shop\/2\s+[^\n]*\s+Sleeps in "cool off" until/);
+  await checkBothWidths(page, 'queue-blocked-many');
+
+  await press(page, 'Run now', found);
+  await page.waitForText(/Run job first-2 now\?\s+It skips its sleep "cool off"/);
+  await orders.runNow('first-2');
+  await page.waitForText(/Waits for the message "payment"/);
+  await press(page, 'Run the job now');
+  await page.waitForText(/Job first-2 has moved on meanwhile\. Nothing was changed\./);
+  assert.equal((await orders.get('first-2'))?.waitingFor?.name, 'payment');
 });
 
 test('a name that has only an empty key `paused` is resumed only after a question', { timeout: HANG_MS }, async (t) => {

@@ -70,6 +70,10 @@ export class Page {
     await this.#tab.goto(url);
   }
 
+  close(): Promise<void> {
+    return this.#tab.close();
+  }
+
   /** Runs an action that replaces the document, and waits for the new one. An evaluation during the change would fail. */
   async load(action: () => Promise<unknown>): Promise<void> {
     await Promise.all([this.#tab.waitForNavigation(), action()]);

@@ -82,6 +82,7 @@ export const REFUSAL_MARKERS = {
   'proposal-dropped': 'raft proposal dropped',
   'received-too-large': 'grpc: received message larger than max',
   'decompressed-too-large': 'grpc: received message after decompression larger than max',
+  'body-too-large': 'the body is larger than',
   'sent-too-large': 'larger than max',
   'not-executed': 'the request was not executed',
   'response-too-large': 'response exceeds',

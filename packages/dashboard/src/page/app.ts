@@ -19,7 +19,9 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
     connection.onChange = () => setView(connection.view);
     connection.onChange();
   }, [connection]);
-  return h('div', { class: 'frame' }, h(NavBar, { page, view, connection }), h('main', {}, renderContent(view, page, connection)));
+  const reason = view.state === 'open' && view.unreachableReason;
+  const notice = reason && h('p', { class: 'disconnected danger', role: 'alert' }, reason);
+  return h('div', { class: 'frame' }, h(NavBar, { page, view, connection }), h('main', {}, notice, renderContent(view, page, connection)));
 }
 
 function renderContent(view: ConnectionView, page: Page, connection: Connection): JSX.Element | null {

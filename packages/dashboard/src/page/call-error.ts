@@ -1,5 +1,10 @@
 // The failure of a call to the member, in the dashboard's words. The API's own texts are etcd's, which its clients match on.
-import { type RefusalCode, afterEtcdPrefix, refusalOf } from '@distrokv/proto';
+import { type Refusal, type RefusalCode, afterEtcdPrefix, refusalOf } from '@distrokv/proto';
+
+const TOO_LARGE =
+  'This is larger than the store accepts in one request. Make it smaller, or raise --max-request-bytes (maxRequestBytes in an embedded store).';
+/** Which of these a request gets depends on how far it is over the limit. */
+const SIZE_REFUSALS: readonly (RefusalCode | undefined)[] = ['request-too-large', 'received-too-large', 'body-too-large'];
 
 const EXPLANATIONS: Partial<Record<RefusalCode, string>> = {
   'permission-denied': 'You do not have permission for this. Ask an administrator for a role that grants it.',
@@ -12,7 +17,6 @@ const EXPLANATIONS: Partial<Record<RefusalCode, string>> = {
   'timed-out': 'The cluster did not answer in time.',
   stopped: 'This member is shutting down.',
   'too-many-requests': 'The member is overloaded, or you have reached your rate limit.',
-  'request-too-large': "This is larger than the member's --max-request-bytes allows.",
   compacted: 'History compaction has removed that revision.',
   'no-space': 'The store is full. Delete keys, or raise its quota.',
   unhealthy: 'Too few members are connected for this change to be safe.',
@@ -37,14 +41,30 @@ export class CallError extends Error {
 }
 
 export function errorOfServer(message: string, httpStatus = 0): CallError {
-  const { code, detail } = refusalOf(message) ?? {};
-  // A detail says more than the explanation would.
-  const explanation = code !== undefined && detail === '' ? EXPLANATIONS[code] : undefined;
+  const refusal = refusalOf(message);
+  const code = refusal?.code;
   const text = afterEtcdPrefix(message)?.replace(/^./, (first) => first.toUpperCase()) ?? message;
-  const sentence = explanation ?? text.replace(/\.?$/, '.');
+  const sentence = (refusal && explain(refusal)) ?? text.replace(/\.?$/, '.');
   if (code === 'permission-denied') return new CallError('denied', sentence);
   if (code === 'compacted') return new CallError('compacted', sentence);
   return new CallError(httpStatus >= 500 && !UNSAFE_MEMBERSHIP.includes(code) ? 'unanswered' : 'refused', sentence);
+}
+
+function explain({ code, detail }: Refusal): string | undefined {
+  if (SIZE_REFUSALS.includes(code)) return TOO_LARGE;
+  if (code === 'bypasses-index') return explainIndexGuard(detail);
+  // A detail says more than the explanation would.
+  return detail === '' ? EXPLANATIONS[code] : undefined;
+}
+
+/** The server's advice is meant for a program. It begins with the quoted prefix of the space. */
+function explainIndexGuard(advice: string): string | undefined {
+  const prefix = /^(".*") is an indexed space/s.exec(advice)?.[1];
+  if (prefix === undefined) return undefined;
+  return (
+    `${prefix} is an indexed space, and the dashboard cannot update its indexes. Make the change through your application. ` +
+    'Or use "distrokv put" or "distrokv del" with --invalidate-indexes, after which the application must call migrate.'
+  );
 }
 
 export function hasKind(error: unknown, kind: CallError['kind']): error is CallError {

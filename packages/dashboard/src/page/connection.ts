@@ -13,7 +13,7 @@ import {
   type WriteResponse,
 } from '@distrokv/pictures';
 import { CallError, errorOfServer, hasKind } from './call-error.ts';
-import { entryHeaders } from './entry-key.ts';
+import { entryHeaders, stoppedCommandAdvice } from './entry-key.ts';
 import { fromBytes } from './keys/bytes.ts';
 
 /** The longest period that the charts show. */
@@ -39,6 +39,8 @@ export interface ClusterState {
   readonly playback?: { readonly recording: LogRecording; readonly playedMs: number };
   /** How long the member has been unreachable, or undefined while it responds. */
   readonly unreachableMs?: number;
+  /** Why it is unreachable, if that is known. */
+  readonly unreachableReason?: string | undefined;
 }
 
 /** The state `refused` means that the member is reachable but rejected the stream request. */
@@ -55,6 +57,8 @@ export class Connection {
   #streamAbort = new AbortController();
   #lastEventMs = performance.now();
   #openedMs = 0;
+  /** Why the latest attempt to open the stream has failed, if that is known. */
+  #failure: string | undefined;
 
   constructor() {
     document.addEventListener('visibilitychange', () => this.#restartStream());
@@ -78,7 +82,7 @@ export class Connection {
   async #post<T>(name: string, request: object): Promise<T> {
     const json = JSON.stringify(request, (_, value: unknown) => (value instanceof Uint8Array ? fromBytes(value) : value));
     const fail = (cause: unknown): never => {
-      throw new CallError('unanswered', `${this.#history?.from ?? 'This member'} is unreachable.`, { cause });
+      throw new CallError('unanswered', stoppedCommandAdvice() ?? `${this.#history?.from ?? 'This member'} is unreachable.`, { cause });
     };
     // A range with a limit would otherwise count the keys after it, for each page of a scan.
     const headers = { ...this.#headers, 'grpc-metadata-count': 'none' };
@@ -163,10 +167,17 @@ export class Connection {
           this.#setView({ state: 'sign-in', reason });
           return;
         }
-        if (response.ok && response.body) await this.#read(response.body);
-        else if (this.view.state !== 'open') this.#setView({ state: 'refused', reason: (await readError(response)).message });
+        if (response.ok && response.body) {
+          this.#failure = undefined;
+          await this.#read(response.body);
+        } else {
+          this.#failure = (await readError(response)).message;
+          // An open page stays through an outage, which may pass by itself.
+          if (this.view.state !== 'open' || response.status < 500) this.#setView({ state: 'refused', reason: this.#failure });
+        }
       } catch {
         // The member is unreachable. `#checkLiveness` reports that.
+        this.#failure = stoppedCommandAdvice();
       }
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
@@ -234,7 +245,7 @@ export class Connection {
   #checkLiveness(): void {
     const unreachableMs = performance.now() - this.#lastEventMs;
     if (this.view.state !== 'open' || document.hidden || unreachableMs <= UNREACHABLE_AFTER_MS) return;
-    this.#setView({ ...this.view, unreachableMs });
+    this.#setView({ ...this.view, unreachableMs, unreachableReason: this.#failure });
     if (Math.min(unreachableMs, performance.now() - this.#openedMs) > REOPEN_AFTER_MS) this.#restartStream();
   }
 

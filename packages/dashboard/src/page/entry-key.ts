@@ -14,6 +14,12 @@ export async function redeemTicket(): Promise<void> {
   if (response.ok) localStorage.setItem(STORAGE_KEY, ((await response.json()) as { key: string }).key);
 }
 
+/** Returns what to do if nothing answers at the page's address, provided that `distrokv dashboard` has served the page. */
+export function stoppedCommandAdvice(): string | undefined {
+  if (localStorage.getItem(STORAGE_KEY) === null) return undefined;
+  return 'The command "distrokv dashboard" does not answer. If it has stopped, start it again, and open the address that it prints.';
+}
+
 export function entryHeaders(): Record<string, string> {
   const key = localStorage.getItem(STORAGE_KEY);
   return key === null ? {} : { [HEADER]: key };

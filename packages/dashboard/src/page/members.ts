@@ -51,7 +51,12 @@ function MemberRow({
   const { name, id, isVoter } = member;
   const ID = BigInt(`0x${id}`).toString();
   const leader = state.status.members.find((each) => roleOf(each) === 'leader');
-  const promote: Work = () => connection.change('cluster/member/promote', { ID }).then(() => `${name} is now a voting member.`);
+  const promote: Work = async (run) => {
+    const detail = 'From then on, it counts toward the majority that every write needs. A voter cannot become a learner again.';
+    await run.ask({ title: `Promote ${name} to a voter?`, detail, agree: `Promote ${name}` });
+    await connection.change('cluster/member/promote', { ID });
+    return `${name} is now a voting member.`;
+  };
   const lead: Work = async () => {
     if (leader !== undefined && leader.name !== state.history.from) return h(TransferInstructions, { leader, id });
     await connection.change('maintenance/transfer-leadership', { targetID: ID });

@@ -31,7 +31,11 @@ export function QuestionDialog({ question, answer }: QuestionProps): JSX.Element
   const dialog = useRef<HTMLDialogElement>(null);
   const [side] = useState(pointerY < innerHeight / 2 ? 'below' : 'above');
   const [typed, setTyped] = useState('');
-  useLayoutEffect(() => dialog.current?.showModal(), []);
+  useLayoutEffect(() => {
+    // If the caret stays in a text area behind the dialog, Chromium walks through all of that text for every frame.
+    getSelection()?.removeAllRanges();
+    dialog.current?.showModal();
+  }, []);
   const onInput = (event: InputEvent): void => setTyped((event.target as HTMLInputElement).value);
   // The second click of a double click lands on the backdrop, and must not take the focus.
   const onMouseDown = (event: MouseEvent): void => void (event.target === dialog.current && event.preventDefault());

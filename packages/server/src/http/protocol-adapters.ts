@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { utf8 } from '@distrokv/base';
 import type { HttpExchange } from '@distrokv/grpc';
+import { REFUSAL_MARKERS } from '@distrokv/proto';
 import type { SocketStream } from './socket-stream.ts';
 import type { HttpRequest, HttpResponse, LongChunk } from '../common/http-types.ts';
 
@@ -89,7 +90,7 @@ async function* chunksOf(incoming: IncomingMessage): AsyncGenerator<Uint8Array> 
  */
 function bodyOf(incoming: IncomingMessage, maxBytes: number): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    const rejectTooLarge = (): void => reject(new RangeError(`the body is larger than ${maxBytes} bytes`));
+    const rejectTooLarge = (): void => reject(new RangeError(`${REFUSAL_MARKERS['body-too-large']} ${maxBytes} bytes`));
     let chunks: Buffer[] = [];
     let bytes = 0;
     incoming.on('data', (chunk: Buffer) => {

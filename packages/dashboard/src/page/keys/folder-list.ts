@@ -6,6 +6,7 @@ import { useEffect, useMemo, useState } from 'preact/hooks';
 import { displayName } from '../bytes/names.ts';
 import type { KeyNavigation } from './key-location.ts';
 import { usePages } from './pages-of.ts';
+import { useRefresh } from './refresh.ts';
 import type { StoreClient } from './store-client.ts';
 
 /** Counting stops here, and the result is shown as a lower bound. */
@@ -19,13 +20,19 @@ export interface ListProps {
 }
 
 export function FolderList({ store, folder, navigation, selectedKey }: ListProps): JSX.Element {
-  const { pages, footer } = usePages(folder, 'Show more', (start) => store.list(folder, start));
+  const { pages, footer } = usePages(store, folder, 'Show more', (start) => store.list(folder, start));
+  const [rowLoaders] = useState(() => new Set<() => Promise<void>>());
+  // Counting can take much longer than listing, so it has its own pace.
+  useRefresh(store, folder, async (signal) => {
+    for (const load of rowLoaders) if (!signal.aborted) await load();
+    return !signal.aborted;
+  });
   // The page renders several times a second, and a list can have thousands of rows.
   const rows = useMemo(() => {
     const nameOf = (fullKey: string): string => displayName(fullKey, folder);
     const [folders, keys] = [pages.flatMap((page) => page.folders ?? []), pages.flatMap((page) => page.keys ?? [])];
     return [
-      ...folders.map((subfolder) => h(FolderRow, { key: `folder ${subfolder}`, store, folder: subfolder, navigation, nameOf })),
+      ...folders.map((subfolder) => h(FolderRow, { key: `folder ${subfolder}`, store, folder: subfolder, navigation, nameOf, rowLoaders })),
       ...keys.map(({ key }) => keyRow(key, nameOf(key), { navigation, selectedKey })),
     ];
   }, [pages, selectedKey]);
@@ -38,17 +45,41 @@ export function keyRow(key: string, name: string, { navigation, selectedKey }: P
   return h('li', { key }, h('button', props, name || h('small', {}, '(no name)')));
 }
 
+interface FolderRowProps extends Omit<ListProps, 'selectedKey'> {
+  readonly nameOf: (folder: string) => string;
+  /** While it is shown, the row keeps a function here that reads its facts again. */
+  readonly rowLoaders: Set<() => Promise<void>>;
+}
+
 /** A folder that contains only one subfolder is shown and opened together with it, as in `/registry/pods/`. */
-function FolderRow(props: Omit<ListProps, 'selectedKey'> & { readonly nameOf: (folder: string) => string }): JSX.Element {
-  const { store, folder, navigation, nameOf } = props;
+function FolderRow({ store, folder, navigation, nameOf, rowLoaders }: FolderRowProps): JSX.Element {
   const [end, setEnd] = useState(folder);
-  // If this fails, the row opens one level.
-  useEffect(() => void store.endOfChain(folder).then(setEnd, () => undefined), []);
+  const [count, setCount] = useState('');
+  useEffect(() => {
+    let isMounted = true;
+    const load = async (showsProgress: boolean): Promise<void> => {
+      const onProgress = (counted: number, isComplete: boolean): boolean => {
+        const isCapped = counted >= MAX_COUNT;
+        if (isComplete) setCount(formatNumber(counted));
+        else if (isCapped || showsProgress) setCount(`over ${formatNumber(Math.min(counted, MAX_COUNT))}`);
+        return isMounted && !isCapped;
+      };
+      // If these fail, the row opens one level, and has no count.
+      await Promise.allSettled([store.endOfChain(folder).then(setEnd), store.count(folder, onProgress)]);
+    };
+    const first = load(true);
+    const reload = (): Promise<void> => first.then(() => load(false));
+    rowLoaders.add(reload);
+    return () => {
+      isMounted = false;
+      rowLoaders.delete(reload);
+    };
+  }, []);
   return h(
     'li',
     {},
     h('button', { type: 'button', onClick: () => navigation.open(end) }, h('span', { 'aria-hidden': 'true' }, '▸ '), nameOf(end)),
-    h(Count, { store, folder }),
+    h('small', {}, count),
   );
 }
 
@@ -56,19 +87,4 @@ function emptyMessage(folder: string, isSignedIn: boolean): (JSX.Element | strin
   if (folder !== '') return ['This folder is empty.'];
   if (isSignedIn) return ['There are no keys that you have permission to read.'];
   return ['There are no keys yet. Run ', h('code', {}, 'distrokv put hello world'), ' to create one.'];
-}
-
-function Count({ store, folder }: { readonly store: StoreClient; readonly folder: string }): JSX.Element {
-  const [count, setCount] = useState('');
-  useEffect(() => {
-    let isMounted = true;
-    const onProgress = (counted: number, isComplete: boolean): boolean => {
-      const isCapped = counted >= MAX_COUNT;
-      if (isMounted) setCount(isComplete ? formatNumber(counted) : `over ${formatNumber(isCapped ? MAX_COUNT : counted)}`);
-      return isMounted && !isCapped;
-    };
-    store.count(folder, onProgress).catch(() => undefined); // The count is optional, so errors are ignored.
-    return () => void (isMounted = false);
-  }, []);
-  return h('small', {}, count);
 }

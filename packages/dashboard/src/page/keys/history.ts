@@ -1,4 +1,4 @@
-// The previous versions of a key, back to its creation or the last history compaction.
+// The previous versions of a key, also from before a deletion, back to its first creation or the last history compaction.
 import { formatNumber } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
@@ -6,7 +6,7 @@ import { type Work, useActions } from '../action.ts';
 import { BytesView } from '../bytes/bytes-view.ts';
 import { displayName, displayText } from '../bytes/names.ts';
 import { hasKind } from '../call-error.ts';
-import type { KeyValue, StoreClient } from './store-client.ts';
+import type { EarlierVersion, KeyValue, StoreClient } from './store-client.ts';
 import { Author } from './author.ts';
 
 const VERSIONS_PER_PAGE = 10;
@@ -19,14 +19,14 @@ export interface HistoryProps {
 }
 
 export function History({ store, pair, restoreButton }: HistoryProps): JSX.Element {
-  const [versions, setVersions] = useState<readonly KeyValue[]>([]);
+  const [versions, setVersions] = useState<readonly EarlierVersion[]>([]);
   const [endMessage, setEndMessage] = useState('');
   const actions = useActions();
   const loadOlder: Work = async () => {
-    const found: KeyValue[] = [];
+    const found: EarlierVersion[] = [];
     try {
-      for (let last = versions.at(-1) ?? pair; found.length < VERSIONS_PER_PAGE; last = found.at(-1) as KeyValue) {
-        const previous = last.version === '1' ? undefined : await store.get(pair.key, Number(last.mod_revision) - 1);
+      for (let last: KeyValue = versions.at(-1) ?? pair; found.length < VERSIONS_PER_PAGE; last = found.at(-1) as KeyValue) {
+        const previous = await store.previous(last);
         if (previous === undefined) {
           setEndMessage('No earlier versions: the key was created here.');
           break;
@@ -35,7 +35,7 @@ export function History({ store, pair, restoreButton }: HistoryProps): JSX.Eleme
       }
     } catch (error) {
       if (!hasKind(error, 'compacted')) throw error;
-      setEndMessage('Earlier versions have been removed by history compaction.');
+      setEndMessage('Any earlier versions have been removed by history compaction.');
     }
     setVersions([...versions, ...found]);
     return '';
@@ -65,11 +65,12 @@ function Version({
   next,
 }: {
   readonly store: StoreClient;
-  readonly version: KeyValue;
+  readonly version: EarlierVersion;
   readonly next: KeyValue;
 }): JSX.Element {
   const [isOpen, setOpen] = useState(false);
-  const { key, value = '', mod_revision: revision } = version;
+  const { key, value = '', mod_revision: revision, deletedAt } = version;
+  const deletion = deletedAt !== undefined && `, deleted at revision ${formatNumber(deletedAt)}`;
   const excerpt = useMemo(() => highlightDifference(atob(value), atob(next.value ?? '')), []);
   return h(
     'details',
@@ -77,7 +78,7 @@ function Version({
     h(
       'summary',
       {},
-      h('small', {}, `revision ${formatNumber(Number(revision))}`, h(Author, { store, pair: version })),
+      h('small', {}, `revision ${formatNumber(Number(revision))}`, h(Author, { store, pair: version }), deletion),
       ' ',
       h('code', {}, excerpt),
     ),

@@ -51,7 +51,7 @@ export function KeysPage({ state, connection }: PageProps): JSX.Element {
   const list =
     query === ''
       ? h(FolderList, { key: `${folder} ${reloadCount}`, store, folder, navigation, selectedKey: key })
-      : h(SearchList, { key: `${folder} ${query}`, store, folder, query, navigation, selectedKey: key });
+      : h(SearchList, { key: `${folder} ${query} ${reloadCount}`, store, folder, query, navigation, selectedKey: key });
   return h(
     'div',
     { class: key === undefined ? 'keys' : 'keys has-key' },

@@ -8,7 +8,7 @@ import { type ListProps, keyRow } from './folder-list.ts';
 import { usePages } from './pages-of.ts';
 
 export function SearchList({ store, folder, query, ...selection }: ListProps & { readonly query: string }): JSX.Element {
-  const { pages, footer } = usePages(folder, 'Continue searching', (start) => store.search(folder, query, start));
+  const { pages, footer } = usePages(store, folder, 'Continue searching', (start) => store.search(folder, query, start));
   const rows = useMemo(
     () => pages.flatMap(({ kvs = [] }) => kvs).map(({ key }) => keyRow(key, displayName(key), selection)),
     [pages, selection.selectedKey],

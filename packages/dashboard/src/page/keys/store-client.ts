@@ -1,11 +1,13 @@
 // A client for the key-value and browse calls that the dashboard makes. The JSON gateway encodes 64-bit integers as
 // strings and bytes as base64, and omits fields that are zero or empty.
-import { hasKind } from '../call-error.ts';
+import { CallError, errorOfServer, hasKind } from '../call-error.ts';
 import type { Connection } from '../connection.ts';
 import { isDirectlyIn, parentOf, toBase64 } from './bytes.ts';
 
 const MAX_CHAIN_DEPTH = 16;
 const LIST_ROWS = 200;
+/** The search for a deletion looks this many times further back with each attempt. */
+const LOOKBACK_FACTOR = 16;
 
 export interface KeyValue {
   readonly key: string;
@@ -13,6 +15,10 @@ export interface KeyValue {
   readonly mod_revision: string;
   readonly version: string;
   readonly lease?: string;
+}
+
+export interface EarlierVersion extends KeyValue {
+  readonly deletedAt?: number;
 }
 
 /** The `lease` of a key that has an expiry of its own (proto/keys.proto). */
@@ -45,8 +51,9 @@ export interface SearchResult {
 
 interface WatchResponse {
   readonly canceled?: boolean;
+  readonly cancel_reason?: string;
   readonly compact_revision?: string;
-  readonly events?: readonly { readonly prev_kv?: KeyValue }[];
+  readonly events?: readonly { readonly type?: string; readonly kv: KeyValue; readonly prev_kv?: KeyValue }[];
 }
 
 interface WithHeader {
@@ -77,6 +84,11 @@ export class StoreClient {
     const inSubfolder = kvs.find(({ key }) => !isDirectlyIn(prefix, key));
     const rest = kvs.slice(0, inSubfolder && kvs.indexOf(inSubfolder)).map((pair) => ({ ...pair, value: '' }));
     return { folders, keys: [...keys, ...rest], next: inSubfolder?.key ?? next };
+  }
+
+  /** Returns the store's current revision, with the permission that listing `prefix` needs. */
+  async revision(prefix: string): Promise<string> {
+    return (await this.#connection.call<WithHeader>('browse/list', { prefix, limit: 1 })).header.revision;
   }
 
   /** Follows a chain of folders that each contain nothing but one subfolder, and returns the last of them. */
@@ -153,6 +165,44 @@ export class StoreClient {
   /** Reads a key at `revision`, or at the current revision by default. */
   async get(key: string, revision = 0): Promise<KeyValue | undefined> {
     return (await this.#connection.call<{ kvs?: readonly KeyValue[] }>('kv/range', { key, revision })).kvs?.[0];
+  }
+
+  /**
+   * Returns the version before `pair`, and the revision at which it was deleted, if it was. Returns undefined if the key has
+   * never existed before, and throws the kind `compacted` if the history does not reach far enough to tell.
+   */
+  async previous(pair: KeyValue): Promise<EarlierVersion | undefined> {
+    const revision = Number(pair.mod_revision);
+    if (pair.version !== '1') return this.get(pair.key, revision - 1);
+    // No read finds a deletion, and a watch runs only forward, through every version. So it starts as late as possible.
+    for (let distance = LOOKBACK_FACTOR; ; distance *= LOOKBACK_FACTOR) {
+      const { deletedAt, isCompacted } = await this.#lastDeletion(pair.key, Math.max(1, revision - distance), revision);
+      if (deletedAt !== undefined) return this.get(pair.key, deletedAt - 1).then((last) => last && { ...last, deletedAt });
+      if (isCompacted) throw new CallError('compacted', 'History compaction has removed that revision.');
+      if (revision - distance <= 1) return undefined;
+    }
+  }
+
+  /** The key must have been created at `createdAt`, because that event ends the watch. */
+  async #lastDeletion(key: string, from: number, createdAt: number): Promise<{ deletedAt: number | undefined; isCompacted: boolean }> {
+    const stop = new AbortController();
+    let deletedAt: number | undefined;
+    try {
+      const request = { create_request: { key, start_revision: from } };
+      for await (const response of this.#connection.stream<WatchResponse>('watch', request, stop.signal)) {
+        const oldest = Number(response.compact_revision ?? 0);
+        if (oldest >= createdAt) return { deletedAt: undefined, isCompacted: true };
+        if (oldest > 0) return { ...(await this.#lastDeletion(key, oldest, createdAt)), isCompacted: true };
+        if (response.canceled === true) throw errorOfServer(response.cancel_reason ?? 'The member has ended the watch');
+        for (const { type, kv } of response.events ?? []) {
+          if (Number(kv.mod_revision) >= createdAt) return { deletedAt, isCompacted: false };
+          if (type === 'DELETE') deletedAt = Number(kv.mod_revision);
+        }
+      }
+      throw errorOfServer('The member has ended the watch');
+    } finally {
+      stop.abort();
+    }
   }
 
   /** Returns the user who wrote a version, or undefined if that is not known. */

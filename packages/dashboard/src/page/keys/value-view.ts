@@ -56,12 +56,18 @@ export function ValueView({ store, state, id, canWrite, draft, setDraft, onListC
     return outcome;
   };
   const remove: Work = async (run) => {
-    await run.ask({ title: `Delete ${name}?`, detail: 'You can restore it here until its history is compacted.', agree: 'Delete the key' });
+    const detail = `You can restore it here until its history is compacted${pair?.lease === undefined ? '' : ', but not its expiry or its lease'}.`;
+    await run.ask({ title: `Delete ${name}?`, detail, agree: 'Delete the key' });
     return replace(undefined, 'Deleted.');
   };
   const restore = async (run: Run, { value = '', mod_revision: revision, lease }: KeyValue): Promise<string> => {
     const title = `Restore revision ${formatNumber(Number(revision))} of ${name}?`;
-    if (pair !== undefined) await run.ask({ title, detail: 'It replaces the current value.', agree: 'Replace the value' });
+    if (pair !== undefined)
+      await run.ask({
+        title,
+        detail: 'It replaces the current value, which stays in the history until that is compacted.',
+        agree: 'Replace the value',
+      });
     else if (lease !== undefined)
       await run.ask({
         title,

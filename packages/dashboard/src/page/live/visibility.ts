@@ -1,7 +1,7 @@
 // Runs background work only while the tab is visible.
 import { useEffect, useState } from 'preact/hooks';
 
-const POLL_INTERVAL_MS = 2_000;
+export const POLL_INTERVAL_MS = 2_000;
 
 /**
  * Starts `task` if the tab is visible, and again whenever it becomes visible. The task's signal aborts when the tab is

@@ -8,7 +8,7 @@ import { displayString } from '../bytes/names.ts';
 import { usePolling } from '../live/visibility.ts';
 import { errorMessage } from '../text.ts';
 import { JobRows, PAGE_JOBS, type Perform } from './job-row.ts';
-import type { BlockedGroups, QueueClient } from './queue-client.ts';
+import { BLOCKED_GROUPS, type BlockedGroups, type QueueClient } from './queue-client.ts';
 
 /** A listing steps over the jobs that have finished since the last compaction, so after a slow one the page rests in proportion. */
 const REST = { factor: 20, mostMs: 30_000 } as const;
@@ -77,7 +77,11 @@ export function JobList({ queue, state, total, reloadCount, perform }: JobListPr
 function retryAll(queue: QueueClient, total: number): Work {
   const jobs = (count: number): string => `${formatNumber(count)} ${count === 1 ? 'job' : 'jobs'}`;
   return async (run) => {
-    await run.ask({ title: `Run ${formatNumber(total)} dead jobs again?`, detail: 'Each group keeps its order.', agree: 'Retry them' });
+    await run.ask({
+      title: `Run ${formatNumber(total)} dead jobs again?`,
+      detail: 'Their recorded failures are deleted, and the runs cannot be undone. Each group keeps its order.',
+      agree: 'Retry them',
+    });
     return `Retried ${jobs(await queue.retryAll((retried) => run.progress(`Retried ${jobs(retried)}…`)))}.`;
   };
 }
@@ -99,18 +103,33 @@ export function blockedText({ count, isPartial, jobs: [first] }: BlockedGroups):
   return `${isPartial ? 'At least ' : ''}${formatNumber(count)} groups wait for a delayed job.`;
 }
 
-export function BlockedGroupList({
-  queue,
-  blocked,
-  perform,
-}: Pick<JobListProps, 'queue' | 'perform'> & { readonly blocked: BlockedGroups }): JSX.Element {
-  const { count, jobs } = blocked;
+interface BlockedGroupListProps extends Pick<JobListProps, 'queue' | 'perform'> {
+  readonly blocked: BlockedGroups;
+  readonly showFrom: (start: number) => void;
+}
+
+export function BlockedGroupList({ queue, blocked, perform, showFrom }: BlockedGroupListProps): JSX.Element {
+  const { count, isPartial, start, jobs } = blocked;
+  const { shown } = BLOCKED_GROUPS;
+  const end = Math.min(count, start + shown);
   const heading = 'Blocked groups';
-  const description = `Each of these jobs holds up its group until it is done, dead or cancelled.${count > jobs.length ? ` These ${jobs.length} run again first.` : ''}`;
+  const description = 'Each of these jobs holds up its group until it is done, dead or cancelled.';
   return h(
     'section',
     { 'aria-label': heading, class: 'jobs' },
     h('div', { class: 'row top' }, h('h2', {}, heading), h('p', {}, description), h('span', {})),
     h(JobRows, { queue, jobs, perform }),
+    count > shown &&
+      h(
+        'div',
+        { class: 'facts' },
+        start > 0 && button('Previous', () => showFrom(start - shown)),
+        end < count && button('Next', () => showFrom(end)),
+        h(
+          'small',
+          {},
+          `${start + 1} to ${end} of ${isPartial ? `the first ${count}. Search for a group's name to find any other.` : count}`,
+        ),
+      ),
   );
 }

@@ -1,13 +1,14 @@
 // One job on the Queues page: its facts, its value, steps and stack trace when it is opened, and the buttons that act on it.
 import { utf8 } from '@distrokv/base';
 import { formatDuration, measureText } from '@distrokv/pictures';
-import type { JobReport, TrailReport } from '@distrokv/queue-store';
+import type { JobReport, StoredStep, TrailReport } from '@distrokv/queue-store';
 import { h, type JSX } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import type { Work } from '../action.ts';
 import { BytesView } from '../bytes/bytes-view.ts';
 import { displayString, escapeBytes } from '../bytes/names.ts';
 import { fromBytes } from '../keys/bytes.ts';
+import type { Question } from '../question.ts';
 import { errorMessage } from '../text.ts';
 import type { QueueClient } from './queue-client.ts';
 
@@ -36,6 +37,11 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
   const { id, state, failure } = job;
   const [value, setValue] = useState<JSX.Element | string>('');
   const [steps, setSteps] = useState<readonly string[]>([]);
+  const [waitingFor, setWaitingFor] = useState<StoredStep>();
+  const readWait = async (): Promise<StoredStep | undefined> =>
+    state === 'delayed' && job.token !== undefined ? (await queue.steps(job)).waitingFor : undefined;
+  // If this fails, the row only lacks a fact. "Run now" reads it again.
+  useEffect(() => void readWait().then(setWaitingFor, () => undefined), [state]);
   // A value can be large, so it is loaded only when the row is opened.
   const loadValue = (): void => {
     queue.get(job.pair.key).then(
@@ -51,17 +57,27 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
   const message = failure?.message ?? '';
   const isCut = message.length > MAX_MESSAGE_CHARS;
   const details = [isCut && failure?.stack.includes(message) === false ? message : '', failure?.stack ?? ''].filter((text) => text !== '');
-  const outcome = async (change: Promise<boolean>, result: string): Promise<string> => {
+  const outcome = async (change: Promise<boolean>, result: string, obstacle = `is no longer ${state}`): Promise<string> => {
     if (await change) return `Job ${displayString(id)} ${result}.`;
-    throw new Error(`Job ${displayString(id)} is no longer ${state}. Nothing was changed.`);
+    throw new Error(`Job ${displayString(id)} ${obstacle}. Nothing was changed.`);
   };
   const cancel: Work = async (run) => {
-    await run.ask({ title: `Delete job ${displayString(id)}?`, detail: 'It cannot be brought back.', agree: 'Delete the job' });
+    const detail = 'It cannot be brought back, and whatever it has done so far stays done.';
+    await run.ask({ title: `Delete job ${displayString(id)}?`, detail, agree: 'Delete the job' });
     return outcome(queue.cancel(id), 'was deleted');
   };
+  const retry: Work = async (run) => {
+    const detail = 'Its recorded failure is deleted, and the run cannot be undone.';
+    await run.ask({ title: `Run job ${displayString(id)} again?`, detail, agree: 'Retry the job' });
+    return outcome(queue.retry(id), 'will run again');
+  };
+  const runNow: Work = async (run) => {
+    await run.ask(runNowQuestion(job, await readWait()));
+    return outcome(queue.runNow(job), 'is due now', 'has moved on meanwhile');
+  };
   const actions = (button: NonNullable<Perform>): (JSX.Element | false)[] => [
-    state === 'dead' && button('Retry', () => outcome(queue.retry(id), 'will run again')),
-    state === 'delayed' && button('Run now', () => outcome(queue.runNow(id), 'is due now')),
+    state === 'dead' && button('Retry', retry),
+    state === 'delayed' && button('Run now', runNow),
     button('Cancel job', cancel),
   ];
   return h(
@@ -77,7 +93,7 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
         h(
           'small',
           {},
-          factsOf(job).map((fact) => h('span', {}, fact)),
+          factsOf(job, waitingFor).map((fact) => h('span', {}, fact)),
         ),
         failure && h('div', { class: 'danger' }, displayString(message.slice(0, MAX_MESSAGE_CHARS)), isCut && '…'),
       ),
@@ -87,6 +103,22 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
     ),
     perform && h('div', { class: 'facts' }, actions(perform)),
   );
+}
+
+function runNowQuestion({ id, dueMs = 0 }: JobReport, waitingFor: StoredStep | undefined): Question {
+  const [job, step] = [`job ${displayString(id)}`, displayString(waitingFor?.name ?? '')];
+  if (waitingFor?.kind === 'receive')
+    return {
+      title: `Run ${job} without its message "${step}"?`,
+      detail: 'The wait times out now, and the message is refused if it comes later. This cannot be undone.',
+      agree: 'Time out the wait',
+    };
+  const skipped = waitingFor === undefined ? 'its delay' : `its sleep "${step}"`;
+  return {
+    title: `Run ${job} now?`,
+    detail: `It skips ${skipped} until ${timeText(dueMs)}. This cannot be undone.`,
+    agree: 'Run the job now',
+  };
 }
 
 function stepLines({ finished, waitingFor }: TrailReport): string[] {
@@ -100,12 +132,15 @@ function stepLines({ finished, waitingFor }: TrailReport): string[] {
   return [...lines, `${displayString(name)}: ${kind === 'sleep' ? 'sleeps' : 'waits for its message'} until ${timeText(untilMs)}`];
 }
 
-function factsOf({ state, group, priority, attempts, dueMs = 0, failure, token }: JobReport): string[] {
+function factsOf({ state, group, priority, attempts, dueMs = 0, failure, token }: JobReport, waitingFor: StoredStep | undefined): string[] {
   const made = attempts === 0 ? 'No attempts' : attempts === 1 ? '1 attempt' : `${attempts} attempts`;
   const due = `Due since ${timeText(dueMs)} (${measureText(formatDuration(Math.max(0, Date.now() - dueMs)))})`;
+  const next = token !== undefined && failure === undefined ? 'Continues at' : 'Next attempt at';
+  const wait =
+    waitingFor && `${waitingFor.kind === 'receive' ? 'Waits for the message' : 'Sleeps in'} "${displayString(waitingFor.name)}" until`;
   const facts = {
     waiting: [made, due],
-    delayed: [made, `${token !== undefined && failure === undefined ? 'Continues' : 'Next attempt'} at ${timeText(dueMs)}`],
+    delayed: [made, `${wait ?? next} ${timeText(dueMs)}`],
     running: [`Attempt ${attempts}`, due],
     // Release 0.1.0 records nothing about a death.
     dead: failure ? [made, `Died at ${timeText(failure.timeMs)}`] : ['No reason was recorded'],

@@ -32,14 +32,16 @@ import type { Connection } from '../connection.ts';
 import { toBytes } from '../keys/bytes.ts';
 import type { KeyValue } from '../keys/store-client.ts';
 
-const BLOCKED_GROUPS = { counted: 200, shown: 5 } as const;
+export const BLOCKED_GROUPS = { counted: 200, shown: 10 } as const;
 
 /** The groups whose first job is waiting out a backoff, a postponement or a step. */
 export interface BlockedGroups {
   readonly count: number;
   /** Whether there may be more than `count`. */
   readonly isPartial: boolean;
-  /** The first jobs of those that continue soonest. */
+  /** The position of `jobs` among all, in the order in which they continue. */
+  readonly start: number;
+  /** The first job of each group on one page. */
   readonly jobs: readonly JobReport[];
 }
 
@@ -86,8 +88,17 @@ export class QueueClient {
     return isQueue(this.#source, this.#keys.name);
   }
 
-  search(text: string): ReturnType<typeof findJobIds> {
-    return findJobIds(this.#keys, this.#source.read, text);
+  /** Yields the job whose ID is `text`, up to `limit` jobs in each state of the group of that name, and the jobs whose values contain it. */
+  async *search(text: string, limit: number): ReturnType<typeof findJobIds> {
+    const pageOf = (jobs: readonly JobReport[]) => ({ ids: jobs.map(({ id }) => id), jobCount: 0 });
+    const inGroup = async (state: QueueState): Promise<JobReport[]> =>
+      (await readJobPage(this.#keys, this.#source, { state, group: text, limit }, Date.now)).jobs;
+    yield pageOf(await this.reports([text]));
+    // The job that holds up the group comes before those that wait for it.
+    for (const state of ['delayed', 'running', 'waiting'] as const) yield pageOf(await inGroup(state));
+    yield* findJobIds(this.#keys, this.#source.read, text);
+    // This reads the stack trace of every dead job, so it comes last.
+    yield pageOf(await inGroup('dead'));
   }
 
   /** Leaves out the jobs that have ended. */
@@ -116,16 +127,18 @@ export class QueueClient {
     return reports.filter((job) => job !== undefined);
   }
 
-  /** Returns undefined if no group is blocked. */
-  async blockedGroups(): Promise<BlockedGroups | undefined> {
+  /** Returns the page that begins at `wantedStart`, or else the last one. Returns undefined if no group is blocked. */
+  async blockedGroups(wantedStart: number): Promise<BlockedGroups | undefined> {
     const options = { keysOnly: true, limit: BLOCKED_GROUPS.counted };
     const pages = await Promise.all(this.#keys.groupLanes.map((lane) => this.#read(this.#keys.laneRange(lane, Date.now() + 1), options)));
     const later = pages.flatMap(({ kvs }) => kvs).flatMap(({ key }) => this.#keys.readTodo(key) ?? []);
     // Any other job in these ranges only has the time of a sender whose clock is ahead.
     const firsts = later.filter(({ group }) => group?.turn === REQUEUED_TURN).sort((a, b) => a.dueMs - b.dueMs);
-    const reports = await Promise.all(firsts.slice(0, BLOCKED_GROUPS.shown).map(({ id }) => this.#report(id, 'delayed')));
+    const { shown } = BLOCKED_GROUPS;
+    const start = Math.min(wantedStart, Math.max(0, Math.ceil(firsts.length / shown) - 1) * shown);
+    const reports = await Promise.all(firsts.slice(start, start + shown).map(({ id }) => this.#report(id, 'delayed')));
     const jobs = reports.filter((job) => job !== undefined);
-    return jobs.length === 0 ? undefined : { count: firsts.length, isPartial: pages.some(({ more }) => more), jobs };
+    return jobs.length === 0 ? undefined : { count: firsts.length, isPartial: pages.some(({ more }) => more), start, jobs };
   }
 
   async get(key: Uint8Array): Promise<QueuePair | undefined> {
@@ -138,13 +151,17 @@ export class QueueClient {
     return dead !== undefined && requeueDeadJob(this.#keys, this.#writer, dead, Date.now());
   }
 
-  /** Returns false if the job is no longer delayed. */
-  runNow(id: string): Promise<boolean> {
+  /** Returns false if the job has moved since it was read, because it may then wait for something else than the user was told. */
+  runNow({ id, pair }: JobReport): Promise<boolean> {
     const withValue = {
       ...this.#source,
       get: async (key: Uint8Array, revision: number) => (await this.#read({ key }, { revision })).kvs[0],
     };
-    return hastenJob(this.#keys, this.#source.read, this.#writer, () => readJob(this.#keys, withValue, id), Date.now);
+    const find = async (): Promise<JobPairs<QueuePair>> => {
+      const pairs = await readJob(this.#keys, withValue, id);
+      return pairs.todo?.modRevision === pair.modRevision ? pairs : { ...pairs, todo: undefined };
+    };
+    return hastenJob(this.#keys, this.#source.read, this.#writer, find, Date.now);
   }
 
   async steps(job: JobReport): Promise<TrailReport> {

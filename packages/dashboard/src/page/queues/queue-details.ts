@@ -42,7 +42,8 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
   const actions = useActions();
   /** A queue that drains while it is shown has no keys any more, and stays a queue. */
   const hasExisted = useRef(false);
-  const loaded = usePolling(() => load(queue, hasExisted), [queue, reloadCount]) ?? {};
+  const [blockedStart, setBlockedStart] = useState(0);
+  const loaded = usePolling(() => load(queue, hasExisted, blockedStart), [queue, reloadCount, blockedStart]) ?? {};
   const { counts, blocked } = loaded;
   const rates = useRates(connection, name);
   const reload = (): void => setReloadCount((count) => count + 1);
@@ -82,7 +83,7 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
         Object.entries(RATE_LABELS).map(([rate, label]) => figure(label, rates?.[rate as keyof Rates], '/s')),
       ),
     counts && h(JobSearch, { ...lists, reloadCount }),
-    blocked && h(BlockedGroupList, { ...lists, blocked }),
+    blocked && h(BlockedGroupList, { ...lists, blocked, showFrom: setBlockedStart }),
     counts &&
       (['dead', 'waiting', 'running', 'delayed'] as const).map((state) =>
         h(JobList, { ...lists, state, total: counts[state], reloadCount }),
@@ -90,13 +91,13 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
   );
 }
 
-async function load(queue: QueueClient, hasExisted: { current: boolean }): Promise<Loaded> {
+async function load(queue: QueueClient, hasExisted: { current: boolean }, blockedStart: number): Promise<Loaded> {
   try {
     hasExisted.current ||= await queue.exists();
     if (!hasExisted.current && !(await queue.hasPauseKey()))
       return { problem: 'No such queue. An empty queue has no keys, and appears here with its next job.' };
     const counts = await queue.counts();
-    return { counts, blocked: counts.delayed === 0 ? undefined : await queue.blockedGroups() };
+    return { counts, blocked: counts.delayed === 0 ? undefined : await queue.blockedGroups(blockedStart) };
   } catch (error) {
     return { problem: errorMessage(error) };
   }

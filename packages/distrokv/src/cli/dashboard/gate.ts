@@ -15,6 +15,9 @@ const PUBLIC_PATH = /^\/(dashboard\/(page\.(js|css)|chapters\/[\w-]+))?$/;
 /** Any other name could be one that a page has pointed at this machine. The port differs behind a tunnel. */
 const OWN_HOST = /^(127\.0\.0\.1|localhost)(:\d+)?$/i;
 
+const NO_KEY =
+  'Open the address that "distrokv dashboard" has printed last. Each address works only once, and a restart of the command locks out the open tabs.';
+
 /** Either the path to request from the store, or the response. */
 export type Verdict = { readonly path: string } | { readonly status: number; readonly body: object };
 
@@ -44,7 +47,7 @@ export class Gate {
       return { status: 200, body: { key: this.#key } };
     }
     if (matches(secret, this.#key) && /^\/dashboard\/[\w/-]+$/.test(path)) return { path };
-    return refusal(403, 'Open the address that "distrokv dashboard" has printed last. Each address works only once.');
+    return refusal(403, NO_KEY);
   }
 }
 
