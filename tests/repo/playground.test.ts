@@ -112,17 +112,18 @@ test('the status is true after every fault, also while a message is open, and Re
   assert.doesNotMatch(await page.waitForText(/n3 is the leader/), /kill n3|Drop message/);
 
   await page.evaluate(`location.hash = 'memtable'`);
-  await page.waitForText(/It is the only voter/);
+  await page.clickOn('.close-ups ::-p-text(n1 replays its log)');
+  await page.waitFor(`document.querySelector('.clock').innerText === '2.800 s' && !/Simulating/.test(${status})`);
   await page.clickOn('::-p-text(Wipe disk)');
-  await page.waitFor(`/All data is lost.*n1 is down/.test(${status})`);
+  await page.waitFor(`/All data is lost/.test(${status})`);
   await page.evaluate(`{
     const speed = document.querySelector('[type=range]');
     speed.value = 0;
     speed.dispatchEvent(new Event('input'));
   }`);
-  await page.waitFor(`document.querySelector('.play').innerText === 'Pause' || (document.querySelector('.play').click(), false)`);
+  // By then, the member has started again on its empty disk.
   await page.waitFor(`parseFloat(document.querySelector('.clock').innerText) > 4`);
-  assert.match(await page.evaluate(status), /^All data is lost/);
+  assert.match(await page.evaluate(status), /^All data is lost.*n1 has an empty disk/);
 });
 
 test('“Copy link” leads to the run with the faults of the user, and reports a clipboard that is denied', async (t) => {
