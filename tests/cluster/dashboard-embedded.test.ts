@@ -132,6 +132,28 @@ test('a browser shows and edits a shared store, refuses to bypass an index, and 
   assert.deepEqual(await users.list().toArray(), [['ada', { email: 'ada@example.com' }]]);
   await saveScreenshot(page, 'embedded-keys');
 
+  // Without its definition, the space would accept any edit.
+  const ofDefinition = /Only your application's migrate may change the definition of the indexes of "users\/".* "users\.index\/"\./;
+  const definition = await first.get('users.index/state');
+  await page.evaluate('location.hash = "#keys/users.index/?users.index/state"');
+  await page.waitForText(/"indexes"/);
+  for (const label of ['Delete', 'Delete the key']) await clickButton(page, label);
+  await page.waitForText(ofDefinition);
+  await saveScreenshot(page, 'embedded-definition');
+  await clickButton(page, 'Edit');
+  await page.waitFor(`document.activeElement.tagName === 'TEXTAREA' && !${ofDefinition}.test(document.body.innerText)`);
+  await type('textarea', '{}');
+  await clickButton(page, 'Save');
+  await page.waitForText(ofDefinition);
+  for (const label of ['Discard', 'Discard the draft']) await clickButton(page, label);
+  assert.equal(await first.get('users.index/state'), definition);
+  // Once the indexes have been removed, the records can change, so the definition cannot come back.
+  await first.clear({ prefix: 'users.index/' });
+  await clickButton(page, 'deleted just now · reload');
+  await clickButton(page, 'Restore');
+  await page.waitForText(ofDefinition);
+  assert.equal(await first.get('users.index/state'), undefined);
+
   await page.evaluate('location.hash = "#keys/settings/?settings/theme"');
   await page.waitForText(/dark/);
   await clickButton(page, 'Edit');

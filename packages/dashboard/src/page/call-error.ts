@@ -57,8 +57,14 @@ function explain({ code, detail }: Refusal): string | undefined {
   return detail === '' ? EXPLANATIONS[code] : undefined;
 }
 
-/** The server's advice is meant for a program. It begins with the quoted prefix of the space. */
+/** The server's advice is meant for a program. Each of its two texts quotes the prefix of the space. */
 function explainIndexGuard(advice: string): string | undefined {
+  const [, name] = /^only .* the definition of the indexes of "(.*)\/"; /s.exec(advice) ?? [];
+  if (name !== undefined)
+    return (
+      `Only your application's migrate may change the definition of the indexes of "${name}/", or lookups could miss records. ` +
+      `To remove the indexes, use "distrokv del" with --prefix on "${name}.index/".`
+    );
   const prefix = /^(".*") is an indexed space/s.exec(advice)?.[1];
   if (prefix === undefined) return undefined;
   return (

@@ -177,7 +177,7 @@ export class Connection {
         }
       } catch {
         // The member is unreachable. `#checkLiveness` reports that.
-        this.#failure = stoppedCommandAdvice();
+        if (!signal.aborted) this.#failure = stoppedCommandAdvice();
       }
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }

@@ -2,6 +2,7 @@
 // selects "h2".
 import { concatBytes } from '@distrokv/base';
 import { ErrorCode, type HeaderList, type Stream } from '@distrokv/http2';
+import { REFUSAL_MARKERS } from '@distrokv/proto';
 import { Outbox } from '../outbox.ts';
 import type { HttpExchange } from '../types/server.ts';
 import { CANCELLED } from './call.ts';
@@ -39,7 +40,7 @@ export class Http2Exchange implements HttpExchange {
     let bytes = 0;
     for await (const chunk of this.chunks()) {
       bytes += chunk.length;
-      if (bytes > maxBytes) throw new RangeError(`the body is larger than ${maxBytes} bytes`);
+      if (bytes > maxBytes) throw new RangeError(`${REFUSAL_MARKERS['body-too-large']} ${maxBytes} bytes`);
       chunks.push(chunk);
     }
     return concatBytes(chunks);

@@ -88,7 +88,7 @@ export class QueueClient {
     return isQueue(this.#source, this.#keys.name);
   }
 
-  /** Yields the job whose ID is `text`, up to `limit` jobs in each state of the group of that name, and the jobs whose values contain it. */
+  /** Yields the job with the ID `text`, up to `limit` jobs for each state of that group, and the jobs whose values contain it. */
   async *search(text: string, limit: number): ReturnType<typeof findJobIds> {
     const pageOf = (jobs: readonly JobReport[]) => ({ ids: jobs.map(({ id }) => id), jobCount: 0 });
     const inGroup = async (state: QueueState): Promise<JobReport[]> =>
