@@ -165,6 +165,23 @@ test('count agrees with list, also while entries outlive their records', async (
   await assert.rejects(indexed(plain, { version: 2, indexes: { new: INDEXES.tag } }).by.new.count(), { kind: 'incomplete' });
 });
 
+test('a record that its writer cannot decode or index loses its old entries, and keeps those that it still has', async (t) => {
+  const { kv, users } = await setUpUsers(t);
+  for (const id of ['1', '2', '3', '4']) await users.set(id, user(id, { rank: -1, tags: ['a', 'b'] }));
+  const Positive = z.object({ email: z.string(), rank: z.int().min(0), tags: z.array(z.string()).readonly() });
+  const older = indexed(kv.space('users/', json(Positive)), { version: 1, indexes: INDEXES });
+  await older.set('1', user('1', { tags: ['a'] }));
+  await older.transaction(async (tx) => {
+    tx.delete('2');
+    tx.set('3', user('2'));
+  });
+  assert.deepEqual([await users.by.tag.count(), await users.verify()], [3, { ...CLEAN, records: 3 }]);
+
+  const tag = { keys: ({ rank, tags }: User) => (rank < 0 ? assert.fail('no such rank') : tags) };
+  await indexed(kv.space('users/', json<User>()), { version: 1, indexes: { ...INDEXES, tag } }).delete('4');
+  assert.deepEqual([await users.by.tag.count(), await users.verify()], [1, { ...CLEAN, records: 2 }]);
+});
+
 test('a purge deletes the entries that have outlived their records, and no others', async (t) => {
   const { kv, users, until, count } = await setUpUsers(t);
   // These have more entries than the server reads at once.

@@ -382,12 +382,12 @@ const hasAllOf = (actual: object | undefined, wanted: object | undefined): boole
   isDeepStrictEqual(actual, wanted && { ...actual, ...wanted });
 
 const ALL_DIFFERENCES = Object.values(DIFFERENCES).flatMap((group) => Object.entries(group));
-/** The default tier takes each difference once, and with them each deployment. */
-const STRIDE = process.env['DISTROKV_TEST_TIER'] === 'default' ? Object.keys(DEPLOYMENTS).length : 1;
+/** The default tier takes a few pairs, each with another difference and another deployment. */
+const STRIDE = process.env['DISTROKV_TEST_TIER'] === 'default' ? 3 * ALL_DIFFERENCES.length + 2 : 1;
 
 for (const [i, [how, deployment]] of Object.entries(DEPLOYMENTS).entries()) {
   for (const [j, [what, difference]] of ALL_DIFFERENCES.entries()) {
-    if ((i + j) % STRIDE !== 0) continue;
+    if ((i * ALL_DIFFERENCES.length + j) % STRIDE !== 0) continue;
     test(`two releases that differ by ${what}: ${how}`, async (t) => {
       const { stopsFirst: _, ...changes } = difference;
       const second = { ...FIRST, ...changes };
