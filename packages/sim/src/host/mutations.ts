@@ -335,7 +335,7 @@ export const mutations: readonly Mutation[] = [
     find: 'conditions.push(unchanged(key, old?.modRevision ?? 0));',
     replace: '',
     scenario: 'records',
-    ciSeed: 5,
+    ciSeed: 1,
   },
   {
     name: 'indexes: the guard keeps what it has learned before a definition was stored',
