@@ -11,3 +11,7 @@ export { type CheckResult, InteractiveSimulation, type InteractiveSimulationOpti
 export { Violation } from './violation.ts';
 export type { LogState, Read, TableContents, TableEntry, TreeChange, WriteTrace } from './write-trace/trace.ts';
 export { traceWrite } from './write-trace/tracer.ts';
+export { errorNameOf, shapeOf } from './sweep/pairs/subjects.ts';
+export type { Row, Scene } from './sweep/row.ts';
+export { ROWS } from './sweep/rows.ts';
+export { hashOf } from './random-choice.ts';

@@ -45,6 +45,8 @@ export interface Alarm {
 export interface CommittedCommand {
   /** Undefined for commands that the model ignores, such as changes to the cluster itself. */
   readonly command: Command | undefined;
+  /** The byte that identifies its kind in the log. */
+  readonly tag?: number | undefined;
   /** The auth revision at which the caller was authorized, if the command has a caller. */
   readonly authRevision?: number;
   readonly user?: string;
@@ -169,7 +171,7 @@ function commandsIn(data: Uint8Array): Uint8Array[] {
   return commands;
 }
 
-function withCaller(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'authRevision' | 'user' | 'writeId'> {
+function withCaller(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'tag' | 'authRevision' | 'user' | 'writeId'> {
   if (bytes[0] !== 12) return withWriteId(bytes);
   const reader = new VarintReader(bytes, 1);
   const authRevision = reader.varint();
@@ -177,12 +179,12 @@ function withCaller(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'auth
   return { ...withWriteId(bytes.subarray(reader.at)), authRevision, user };
 }
 
-function withWriteId(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'writeId'> {
-  if (bytes[0] === 24) return { command: undefined, writeId: keyspb.WriteId.decode(bytes.subarray(1)) };
-  if (bytes[0] !== 22) return { command: commandOf(bytes) };
+function withWriteId(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'tag' | 'writeId'> {
+  if (bytes[0] === 24) return { command: undefined, tag: bytes[0], writeId: keyspb.WriteId.decode(bytes.subarray(1)) };
+  if (bytes[0] !== 22) return { command: commandOf(bytes), tag: bytes[0] };
   const reader = new VarintReader(bytes, 1);
   const writeId = { session: reader.varint(), slot: reader.varint(), sequence: reader.varint() };
-  return { command: commandOf(bytes.subarray(reader.at)), writeId };
+  return { command: commandOf(bytes.subarray(reader.at)), tag: bytes[reader.at], writeId };
 }
 
 /** A put with the reserved lease is logged as a nested transaction. The model must judge the put that the client sent. */

@@ -8,7 +8,10 @@ import { putOp } from '../loads/careless.ts';
 import { PASSWORD } from './application.ts';
 import { type Stage, type Subject, calling } from './subject.ts';
 
-type Fields<Q> = (stage: Stage) => Partial<Q> | Promise<Partial<Q>>;
+/** What a request is made from. */
+export type RequestStage = Pick<Stage, 'call' | 'channel' | 'newName' | 'operator' | 'token'>;
+
+type Fields<Q> = (stage: RequestStage) => Partial<Q> | Promise<Partial<Q>>;
 
 /** `fails` marks a method whose success would change the cluster for good. `waits` is a request that gets no response. */
 type Entry<Q> = undefined | Fields<Q> | { readonly fails: Fields<Q> } | { readonly succeeds: Fields<Q>; readonly waits: Fields<Q> };
@@ -24,34 +27,34 @@ const ROUND_TRIP_MS = 20;
 const NO_MEMBER = 1n;
 
 const none = (): object => ({});
-const key = ({ newName }: Stage): { key: Uint8Array } => ({ key: utf8(newName()) });
-const prefix = ({ newName }: Stage): { prefix: Uint8Array } => ({ prefix: utf8(newName()) });
-const textKey = ({ newName }: Stage): { key: string } => ({ key: newName() });
-const granted = async ({ operator }: Stage): Promise<{ id: bigint }> => ({ id: (await operator.leaseGrant(60)).id });
-const queued = async (stage: Stage) => ({ name: utf8(stage.newName()), lease: (await granted(stage)).id });
-const behindLeader = async (stage: Stage) => ({ name: (await elected(stage)).name, lease: (await granted(stage)).id });
+const key = ({ newName }: RequestStage): { key: Uint8Array } => ({ key: utf8(newName()) });
+const prefix = ({ newName }: RequestStage): { prefix: Uint8Array } => ({ prefix: utf8(newName()) });
+const textKey = ({ newName }: RequestStage): { key: string } => ({ key: newName() });
+const granted = async ({ operator }: RequestStage): Promise<{ id: bigint }> => ({ id: (await operator.leaseGrant(60)).id });
+const queued = async (stage: RequestStage) => ({ name: utf8(stage.newName()), lease: (await granted(stage)).id });
+const behindLeader = async (stage: RequestStage) => ({ name: (await elected(stage)).name, lease: (await granted(stage)).id });
 
-function call<Q, A>({ channel, token, call: { signal } }: Stage, method: Method<Q, A, 'unary'>, fields: Partial<Q>): Promise<A> {
+function call<Q, A>({ channel, token, call: { signal } }: RequestStage, method: Method<Q, A, 'unary'>, fields: Partial<Q>): Promise<A> {
   return channel.unary(method, method.request.create(fields), { metadata: { token }, timeoutMs: TIMEOUT_MS, ...(signal && { signal }) });
 }
 
-async function elected(stage: Stage): Promise<v3electionpb.LeaderKey> {
+async function elected(stage: RequestStage): Promise<v3electionpb.LeaderKey> {
   return (await call(stage, v3electionpb.Election.methods.campaign, await queued(stage))).leader as v3electionpb.LeaderKey;
 }
 
-async function user(stage: Stage): Promise<{ name: string }> {
+async function user(stage: RequestStage): Promise<{ name: string }> {
   const name = stage.newName();
   await call(stage, pb.Auth.methods.userAdd, { name, options: { noPassword: true } });
   return { name };
 }
 
-async function role(stage: Stage): Promise<{ role: string }> {
+async function role(stage: RequestStage): Promise<{ role: string }> {
   const name = stage.newName();
   await call(stage, pb.Auth.methods.roleAdd, { name });
   return { role: name };
 }
 
-async function permission(stage: Stage): Promise<pb.AuthRoleGrantPermissionRequest> {
+async function permission(stage: RequestStage): Promise<pb.AuthRoleGrantPermissionRequest> {
   return { name: (await role(stage)).role, perm: authpb.Permission.create(key(stage)) };
 }
 
@@ -175,12 +178,16 @@ async function send(stage: Stage, method: AnyMethod, fields: object, read: Reade
   return read(stream.responses[Symbol.asyncIterator](), stage).finally(() => stream.cancel());
 }
 
+function usualFields(entry: NonNullable<Entry<object>>): Fields<object> {
+  return 'fails' in entry ? entry.fails : 'succeeds' in entry ? entry.succeeds : entry;
+}
+
 function* subjectsOf(method: AnyMethod, entry: Entry<object>): Iterable<readonly [string, Subject]> {
   const { path, kind } = method;
   const withBadToken = (stage: Stage): Stage => Object.create(stage, { token: { value: stage.newName() } }) as Stage;
   yield [`${path} with an invalid token`, calling((stage) => send(withBadToken(stage), method, {}, READERS.cancelled), true)];
   if (entry === undefined) return;
-  const fieldsOf = 'fails' in entry ? entry.fails : 'succeeds' in entry ? entry.succeeds : entry;
+  const fieldsOf = usualFields(entry);
   const sending = (fields: Fields<object>, mayFail: boolean, read = READERS.cancelled): Subject =>
     calling(async (stage) => send(stage, method, await fields(stage), read), mayFail);
   if (kind === 'unary') yield [path, sending(fieldsOf, 'fails' in entry)];
@@ -188,8 +195,27 @@ function* subjectsOf(method: AnyMethod, entry: Entry<object>): Iterable<readonly
   if ('waits' in entry) yield [`${path} until its deadline`, sending(entry.waits, true)];
 }
 
-export const METHOD_SUBJECTS: readonly (readonly [string, Subject])[] = clientServices.flatMap(({ typeName, methods }) =>
-  Object.entries<Method<unknown, unknown>>(methods).flatMap(([name, method]) => [
-    ...subjectsOf(method as AnyMethod, (table[typeName] as Record<string, unknown>)[name] as Entry<object>),
-  ]),
+const entries = clientServices.flatMap(({ typeName, methods }) =>
+  Object.entries<Method<unknown, unknown>>(methods).map(([name, method]) => ({
+    method: method as AnyMethod,
+    entry: (table[typeName] as Record<string, unknown>)[name] as Entry<object>,
+  })),
 );
+
+export const METHOD_SUBJECTS: readonly (readonly [string, Subject])[] = entries.flatMap(({ method, entry }) => [
+  ...subjectsOf(method, entry),
+]);
+
+export interface MethodRequest {
+  readonly method: AnyMethod;
+  readonly fields: Fields<object>;
+  /** Whether the server may refuse the request, which then shows little of the method. */
+  readonly mayFail: boolean;
+}
+
+/** A request for each method, for the sweep of features in pairs. */
+export const METHOD_REQUESTS: readonly MethodRequest[] = entries.map(({ method, entry = none }) => ({
+  method,
+  fields: usualFields(entry),
+  mayFail: 'fails' in entry,
+}));

@@ -30,11 +30,11 @@ export interface CellReport {
 }
 
 /** A failure with a `heal` lasts this long, unless all calls end sooner. */
-const FAILURE_MS = 2 * TIMEOUT_MS + 3000;
+export const FAILURE_MS: number = 2 * TIMEOUT_MS + 3000;
 /** A lock may have to wait until the lease of a holder that was lost has expired. */
-const MAX_WAIT_MS = 120_000;
+export const MAX_WAIT_MS = 120_000;
 /** How long a request that the store has given up on gets to take effect after all. */
-const LATE_MS = 5000;
+export const LATE_MS = 5000;
 
 export async function runCell(cell: Cell): Promise<CellReport> {
   const world = new World({ seed: cell.seed, usesGrpc: true });
@@ -102,7 +102,7 @@ async function play(site: Site, cell: Cell): Promise<readonly string[]> {
   return requests;
 }
 
-function sceneOf(site: Site, { failure, count }: Cell): Scene {
+export function sceneOf(site: Site, { failure, count }: Pick<Cell, 'failure' | 'count'>): Scene {
   const { world } = site;
   return {
     kv: site.kv,

@@ -142,15 +142,22 @@ function alarm(topic: Topic, type: pb.AlarmType): Failure {
   return condition(topic, set(pb.AlarmAction.ACTIVATE), set(pb.AlarmAction.DEACTIVATE));
 }
 
-function restart({ world }: Site): Promise<void> {
+export function restart({ world }: Site): Promise<void> {
   for (const machine of world.machines) machine.start();
   return untilHealthy(world);
 }
 
 const backupTargets = new WeakMap<Site, ObjectStore>();
 
+/** Gives the members a continuous backup. They must not have started yet. */
+export function addBackup(site: Site): void {
+  const store = new ObjectStore(site.world.time.timers, site.world.random);
+  backupTargets.set(site, store);
+  for (const machine of site.world.machines) machine.backup = { store, keys: undefined, everyMs: 3_600_000, keepMs: 3_600_000 };
+}
+
 /** Returns a running cluster with the state that the site has now. */
-async function restoredCopy(site: Site): Promise<World> {
+export async function restoredCopy(site: Site): Promise<World> {
   const { world, leader } = site;
   const place = (backupTargets.get(site) as ObjectStore).client(new EventGate());
   const { appliedIndex } = leader.store.state;
@@ -195,11 +202,7 @@ export const FAILURES: Readonly<Record<string, Failure>> = {
   denial: condition(TOPICS.denied, (site) => site.call(pb.Auth.methods.userRevokeRole, { name: USER, role: USER })),
   restore: {
     topic: TOPICS.restored,
-    configure(site) {
-      const store = new ObjectStore(site.world.time.timers, site.world.random);
-      backupTargets.set(site, store);
-      for (const machine of site.world.machines) machine.backup = { store, keys: undefined, everyMs: 3_600_000, keepMs: 3_600_000 };
-    },
+    configure: addBackup,
     async arrange(site) {
       const copy = await restoredCopy(site);
       // The calls begin at a revision that the copy has not reached.

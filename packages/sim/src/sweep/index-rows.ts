@@ -124,6 +124,7 @@ export const INDEXED_SPACE_ROWS: RowsOf<Records, Inherited> = {
     {
       variant: 'past the index',
       kind: 'write',
+      needsDistroKv: true,
       isInvisible: true,
       async prepare({ kv, other, call }) {
         await recordsOf(other).migrate();

@@ -3,7 +3,8 @@
 import { type Env, type Socket, createMemoryEnv } from '@distrokv/env';
 import { type CallOptions, type Channel, type ClientStream, GrpcError, createChannel } from '@distrokv/grpc';
 import { type Method, NumberedWrite } from '@distrokv/proto';
-import { OwnChannel } from '@distrokv/server';
+import { OwnChannel, type OwnServer } from '@distrokv/server';
+import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 
 /** The request at which a failure strikes. */
@@ -27,6 +28,10 @@ export class Link {
   dropsNumbers = false;
   /** If set, requests meet an embedded member that has stopped for this reason. */
   stoppedBy: string | undefined;
+  /** If set, requests go to the member of this machine without a socket, as those of an embedded store do. */
+  embeddedIn: Machine | undefined;
+  /** Sees each request, also on a stream, before it is sent. */
+  onRequest: ((request: unknown) => void) | undefined;
   readonly #sockets = new Map<Socket, { readonly target: string; isSilent: boolean }>();
   #armed: { readonly at: number; readonly strike: Strike } | undefined;
   /** Set while a failure strikes. Later requests wait for it, and so keep their order. */
@@ -66,7 +71,12 @@ export class Link {
         () => this.stoppedBy,
       ),
     ];
-    const current = (): Channel => (this.stoppedBy === undefined ? connected : stopped);
+    const embedded = new Map<OwnServer, Channel>();
+    const current = (): Channel => {
+      if (this.stoppedBy !== undefined) return stopped;
+      const server = this.embeddedIn?.process?.server;
+      return server === undefined ? connected : embedded.getOrInsertComputed(server, () => server.connect(target));
+    };
     return {
       target,
       get isReady() {
@@ -84,6 +94,7 @@ export class Link {
   }
 
   #unary<Q, A>(channel: Channel, method: Method<Q, A, 'unary'>, request: Q, options: CallOptions | undefined): Promise<A> {
+    this.onRequest?.(request instanceof NumberedWrite ? request.request : request);
     if (this.isEtcd && method.path.startsWith('/distrokv.'))
       return Promise.reject(new GrpcError('unimplemented', `unknown service ${method.path}`));
     return channel.unary(method, this.dropsNumbers && request instanceof NumberedWrite ? (request.request as Q) : request, options);
@@ -94,7 +105,8 @@ export class Link {
     const opening = this.#pass(target, path, async () => open());
     const then = (use: (stream: ClientStream<Q, A>) => unknown): void => void opening.then(use, () => undefined);
     return {
-      send(request) {
+      send: (request) => {
+        this.onRequest?.(request);
         then((stream) => stream.send(request));
         return true;
       },

@@ -21,6 +21,8 @@ export interface Scene {
   /** Declares what a row opens and leaves open. The leak sweep disposes of it after the calls. */
   readonly own: <T extends AsyncDisposable>(resource: T) => T;
   readonly sleep: (ms: number) => Promise<void>;
+  /** Where a row may write files, if the disk is real. */
+  readonly directory?: string;
 }
 
 /** A change to a key under `APP`, made after the calls began. */
@@ -61,6 +63,8 @@ export interface Row {
   readonly takesLeases?: true;
   /** Whether the store's user must be root. */
   readonly needsRoot?: true;
+  /** Whether the manual says that etcd cannot do it. */
+  readonly needsDistroKv?: true;
   /** Whether the call takes no signal. */
   readonly isUncancellable?: true;
   /** Whether the store has not written yet, so that the opening of its session meets the failure too. */

@@ -1,8 +1,8 @@
-// The cluster of one cell of the sweep, with authentication, and the stores and clients that use it.
+// The cluster of one cell of a sweep, and the stores and clients that use it.
 import { defined, fromUtf8 } from '@distrokv/base';
 import { type Client, type ClientOptions, createClient, mvccpb } from '@distrokv/client';
 import { type Env, createMemoryEnv } from '@distrokv/env';
-import { type Store, storeOn } from '@distrokv/kv';
+import { type Store, type StoreParts, storeOn } from '@distrokv/kv';
 import type { Method } from '@distrokv/proto';
 import { USER, enableAuthentication } from '../features/auth.ts';
 import { untilHealthy, untilLeader } from '../world/health.ts';
@@ -35,14 +35,14 @@ export class Site {
     while (world.machines.length < members) world.addMachine(members, SIZES, {}, { isIdeal: true });
   }
 
-  async start(user: typeof USER | 'root' = USER): Promise<void> {
+  async start(user: typeof USER | 'root' = USER, hasAuthentication = true): Promise<void> {
     for (const machine of this.world.machines) machine.start();
     await untilHealthy(this.world);
-    await enableAuthentication(this.world);
+    if (hasAuthentication) await enableAuthentication(this.world);
     // This is what `connect` does.
     const client = this.client(this.link, user);
     await client.memberList({ serializable: true });
-    this.#started = { kv: this.storeOn(client), root: this.client(this.bypass, 'root') };
+    this.#started = { kv: this.storeOn(client, this.link.embeddedIn), root: this.client(this.bypass, 'root') };
   }
 
   /** The store under test. */
@@ -55,16 +55,28 @@ export class Site {
   }
 
   client(link: Link, user: typeof USER | 'root'): Client {
-    const { name: username, password } = (user === USER ? this.world.user : this.world.operator).credentials ?? { name: '', password: '' };
-    const endpoints = this.world.machines.map(({ name }) => `${name}:2379`);
-    const options: ClientOptions = { endpoints, username, password, env: this.#env(), waitsOutOutages: true };
+    const { machines, operator } = this.world;
+    const { embeddedIn } = link;
+    const { credentials } = user === USER ? this.world.user : operator;
+    const options: ClientOptions = {
+      endpoints: (embeddedIn ? [embeddedIn] : machines).map(({ name }) => `${name}:2379`),
+      env: this.#env(),
+      ...(embeddedIn ? { sharesBuffers: true } : { waitsOutOutages: true }),
+      ...(embeddedIn && machines.length === 1 && { requestTimeoutMs: Infinity, canLoseResponses: false }),
+      ...(!embeddedIn && credentials && { username: credentials.name, password: credentials.password }),
+    };
     const client = createClient({ ...options, channelTo: (target) => link.channelTo(target) });
     this.#clients.push(client);
     return client;
   }
 
-  storeOn(client: Client): Store {
-    return storeOn(client, { env: this.#env(), close: () => client.close() });
+  /** A store that is embedded in a machine's member reads from it directly when it can. */
+  storeOn(client: Client, embeddedIn?: Machine): Store {
+    const fastPaths: Partial<StoreParts> | undefined = embeddedIn && {
+      peek: (key, end) => embeddedIn.process?.server?.peek(key, end),
+      peekRange: (range) => embeddedIn.process?.server?.peekRange?.(range),
+    };
+    return storeOn(client, { ...fastPaths, env: this.#env(), close: () => client.close() });
   }
 
   /** Makes a call as root for which the client has no method. */

@@ -105,15 +105,16 @@ export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue' | 'sync'> =
       needsRoot: true,
       errors: ['no-answer', 'unreachable'],
       prepare:
-        async ({ kv, call }) =>
+        async ({ kv, call, directory = '' }) =>
         () =>
-          kv.saveSnapshot('/snapshot.db', call),
+          kv.saveSnapshot(`${directory}/snapshot.db`, call),
     },
   ],
   purge: [
     {
       kind: 'wait',
       needsRoot: true,
+      needsDistroKv: true,
       discardsHistory: true,
       pollMs: 250,
       errors: ['refused', 'unsupported', 'no-answer', 'unreachable', 'unknown-outcome'],
