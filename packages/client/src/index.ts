@@ -9,7 +9,7 @@ export { interruptible } from './interruptible.ts';
 export { createKvServiceClient, type KvServiceClient } from './kvservice.ts';
 export type { Pipeline } from './hedged-call.ts';
 export type { KeyChanges } from './keys.ts';
-export type { Lease, LeaseOptions } from './lease.ts';
+export { type Lease, type LeaseOptions, isLeaseOverdue } from './lease.ts';
 export { LinkedSignal } from './linked-signal.ts';
 export type { LocalServer } from './local-server.ts';
 export type { Held, HoldOptions, Leadership } from './locks.ts';

@@ -53,6 +53,14 @@ const DEFAULT_TTL_SECONDS = 60;
 /** The delay after a failed renewal. */
 const RETRY_MS = 200;
 
+/** By the signal of their leases. */
+const deadlineChecks = new WeakMap<AbortSignal, () => boolean>();
+
+/** Whether the lease may have expired. Its signal tells that too, but only once the event loop has turned after a stall. */
+export function isLeaseOverdue({ signal }: Lease): boolean {
+  return deadlineChecks.get(signal)?.() ?? false;
+}
+
 /** `cancelGrant` cancels only the request, and not the renewals. */
 export async function grantLease(
   pool: Pool,
@@ -106,6 +114,7 @@ async function keepAlive(
   const ttlMs = ttl * 1000;
   /** Measured from when the request was sent. That is conservative, because the server starts its countdown later. */
   let expiresMs = requestedMs + ttlMs;
+  deadlineChecks.set(lost.signal, () => nowMs() >= expiresMs);
   let waitMs = ttlMs / 3;
   for (;;) {
     await sleep(pool.timers, Math.min(waitMs, Math.max(0, expiresMs - nowMs())), done);
