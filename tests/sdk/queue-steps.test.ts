@@ -68,7 +68,7 @@ class Workers implements Disposable {
 }
 
 const FLOWS = `import { text } from 'distrokv';
-  (await connectWorker()).queue('flows', text, { steps: true }).work(async (_, job) => {
+  (await connectWorker()).queue('flows', text, { steps: true, keep: '1s' }).work(async (_, job) => {
     for (const name of ['a', 'b', 'c']) {
       await job.transaction(name, (tx) => tx.increment('applied/' + job.id + name));
       if (name === 'a') await job.step('work', () => new Promise((resolve) => setTimeout(resolve, 20 * Math.random())));
@@ -163,7 +163,7 @@ test(
     await using cluster = await TestCluster.start(1);
     await using kv = await connect(cluster.endpoints, OPTIONS);
     await using old = await released.connect(cluster.endpoints, OPTIONS);
-    const [queue, unaware, effects] = [kv.queue('q', text, { steps: true }), old.queue('q', released.text), [] as string[]];
+    const [queue, unaware, effects] = [kv.queue('q', text, { steps: true, keep: '1s' }), old.queue('q', released.text), [] as string[]];
     const ids = ['cancelled', 'dead', 'grouped', 'replaced'];
     const work = (): AsyncDisposable =>
       queue.work(async (value, job) => {

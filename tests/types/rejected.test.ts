@@ -14,7 +14,7 @@ declare const link: StandardSchemaV1<{ url: string }, { url: URL }>;
 declare const untyped: StandardSchemaV1<unknown, Task>;
 const [space, due] = [kv.space('tasks/', json(schema)), new Date()];
 const tasks = indexed(space, { version: 1, indexes: { due: { key: (task) => [task.status, task.due], unique: true } } });
-const flows = kv.queue('flows', text, { steps: true, messages: { rating: json<number>() } });`.split('\n');
+const flows = kv.queue('flows', text, { steps: true, messages: { rating: json<number>(), note: text } });`.split('\n');
 
 /** Each row is a statement, and a part of the compiler's error, if it must have one. */
 const ROWS: readonly (readonly [code: string, error?: string])[] = [
@@ -52,6 +52,12 @@ const ROWS: readonly (readonly [code: string, error?: string])[] = [
   ["flows.work(async (_, job) => (await job.receive('rating', { timeout: '1d' }))?.toFixed());"],
   ["flows.work(async (_, job) => job.receive('ratng', { timeout: '1d' }));", 'ratng'],
   ["flows.notify('id', 'rating', 'five');", 'number'],
+  [
+    "flows.work(async (_, job) => job.waitFor('w', ['rating', 'note'], { timeout: '1d' }).then((m) => m?.name === 'note' && m.value.trim()));",
+  ],
+  ["flows.work(async (_, job) => (await job.waitFor('w', ['rating', 'note'], { timeout: '1d' }))?.value.trim());", 'trim'],
+  ["flows.work(async (_, job) => (await job.waitFor('w', 'rating', { timeout: '1d' }))?.value.toFixed());"],
+  ["flows.work(async (_, job) => job.waitFor('w', ['ratng'], { timeout: '1d' }));", 'ratng'],
   ["kv.transaction((tx) => tx.notify(flows, tx.send(flows, ''), 'rating', 'five'));", 'number'],
   ["kv.queue('plain', text).work((_, job) => job.sleep('a', '1s'));", 'sleep'],
   ['strict(link);', 'not assignable'],

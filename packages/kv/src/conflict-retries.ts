@@ -23,6 +23,8 @@ export function gaveUp({ code, message, key, revision }: KvError): KvError {
 }
 
 export class ConflictRetries implements Disposable {
+  /** Whether `next` has been called. */
+  hasRetried = false;
   readonly #session: Session;
   #startMs: number;
   #backoffMs = 0;
@@ -41,6 +43,7 @@ export class ConflictRetries implements Disposable {
    */
   async next(signal: AbortSignal | undefined, key?: Uint8Array): Promise<boolean> {
     const { clock, random } = this.#session.env;
+    this.hasRetried = true;
     if (clock.monotonicMs() - this.#startMs >= RETRY_BUDGET_MS) return false;
     if (key !== undefined && hex(key) !== this.#key) {
       await this.lockKey(key, signal);

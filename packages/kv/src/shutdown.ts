@@ -7,6 +7,7 @@
 //
 // At the deadline, `overdue` tells the work to stop. The first two phases then get one more second, and so does the third.
 // If any work or call has not ended by then, no lock is released, because it may depend on any of them.
+import type { QueueKeys } from '@distrokv/queue-store';
 import { type Env, type Timer, allowManyListeners } from '@distrokv/env';
 import { CancelScope } from './cancel-scope.ts';
 import { KvError } from './errors.ts';
@@ -61,8 +62,8 @@ interface HeldClaim {
 }
 
 export class Shutdown {
-  /** Each function stops a queue worker, and resolves when its handlers have returned. */
-  readonly workers: Set<() => Promise<void>> = new Set();
+  /** Each function stops a queue worker, and resolves when its handlers have returned. Its value names the worker's queue. */
+  readonly workers: Map<() => Promise<void>, QueueKeys> = new Map();
   /** Calls that run a callback of the application. */
   readonly callbacks: WaitGroup = new WaitGroup();
   /** The held locks and slots. They count as work if `close` has a timeout. */
@@ -137,7 +138,7 @@ export class Shutdown {
 
   /** Without running work, new calls are rejected before this first yields. */
   async #drain(deadline: CancelScope, hasTimeout: boolean): Promise<void> {
-    if (this.workers.size > 0) await Promise.allSettled([...this.workers].map((end) => end()));
+    if (this.workers.size > 0) await Promise.allSettled([...this.workers.keys()].map((end) => end()));
     if (!hasTimeout && !deadline.signal.aborted) deadline.abortAfter(DEFAULT_TIMEOUT_MS);
     const work = hasTimeout ? [this.callbacks, this.criticalSections] : [this.callbacks];
     while (work.some(({ isIdle }) => !isIdle)) await Promise.all(work.map((group) => group.whenIdle()));

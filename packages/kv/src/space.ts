@@ -4,7 +4,18 @@ import type { Call, Guard } from './call.ts';
 import type { Codec } from './codecs/codec.ts';
 import type { KvError } from './errors.ts';
 import type { JobListOptions } from './queue/inspect-types.ts';
-import type { DeadJob, Job, JobState, JobStatus, MessageTarget, QueueMethods, SendOptions, Worker, WorkerSettings } from './queue/types.ts';
+import type {
+  DeadJob,
+  Job,
+  JobState,
+  JobStatus,
+  MessageOptions,
+  MessageTarget,
+  QueueMethods,
+  SendOptions,
+  Worker,
+  WorkerSettings,
+} from './queue/types.ts';
 import type { Ttl } from './ttl.ts';
 
 /** The key prefix of a space. A string must end in a slash, because `users` would also match `users-old/…`. */
@@ -469,7 +480,13 @@ export interface Transaction<V, K = string, In = never> {
    */
   cancel<T, R = unknown>(queue: Queue<T, R>, id: string): Promise<boolean>;
   /** Like {@link StepQueue.notify}, if the transaction commits. It counts as up to four keys read. */
-  notify<M, N extends keyof M & string>(queue: MessageTarget<M>, id: string, name: N, value: NoInfer<M[N]>): Promise<boolean>;
+  notify<M, N extends keyof M & string>(
+    queue: MessageTarget<M>,
+    id: string,
+    name: N,
+    value: NoInfer<M[N]>,
+    options?: MessageOptions,
+  ): Promise<boolean>;
   /**
    * Returns a handle to the same transaction in another space of the same store.
    *

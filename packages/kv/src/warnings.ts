@@ -17,6 +17,7 @@ export type KvWarningCode =
   | 'open-waiting'
   | 'registration-failed'
   | 'schedule-ignored'
+  | 'unknown-step'
   | 'waiting-for-space';
 
 /**

@@ -116,12 +116,21 @@ export async function readJobCounts(keys: QueueKeys, readLatest: QueueReader, no
   return { waiting: Math.max(0, unfinished - delayed - running), delayed, running, dead, paused };
 }
 
-/** A library that knows no steps cancels such a job by deleting its reason and its index entry, and leaves its key. */
-async function countDeadWithSteps(keys: QueueKeys, read: QueueReader): Promise<number> {
+/**
+ * Stops once it has found `enough`. A library that knows no steps cancels such a job by deleting its reason and its index entry,
+ * and leaves its key.
+ */
+export async function countDeadWithSteps(
+  keys: QueueKeys,
+  read: QueueReader,
+  range: KeyRange = keys.range('dead-steps'),
+  enough: number = Infinity,
+): Promise<number> {
   let count = 0;
-  for await (const page of rangePages(read, keys.range('dead-steps'))) {
+  for await (const page of rangePages(read, range)) {
     const ids = page.map(({ key }) => keys.idIn('dead-steps', key) ?? '');
     count += (await idsInFolder(keys, read, 'reason', ids)).size;
+    if (count >= enough) break;
   }
   return count;
 }

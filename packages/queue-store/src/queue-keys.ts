@@ -98,11 +98,17 @@ export const QUEUE_FOLDERS = [
 export type Folder = Exclude<(typeof QUEUE_FOLDERS)[number], 'todo' | '_trail'>;
 
 export type DeadFolder = 'dead' | 'dead-steps';
-export type TrailPart = 'step' | 'message';
+export type TrailPart = 'step' | 'message' | 'message-next' | 'message-id';
+
+/** The messages of one name are numbered from 0, in the order in which they have come. */
+export interface MessagePlace {
+  readonly name: string;
+  readonly number: number;
+}
 
 export class QueueKeys {
   readonly name: string;
-  /** Whether the user of these keys knows of steps. Otherwise it reads their keys only for a job that turns out to have steps. */
+  /** Whether the user of these keys sends and runs jobs with steps. */
   readonly hasSteps: boolean;
   /** Exists while the queue is paused. */
   readonly paused: Uint8Array;
@@ -146,12 +152,26 @@ export class QueueKeys {
     return utf8(this.trailPrefix(job, part) + name);
   }
 
+  /** The first message of a name has the only kind of key that release 0.9.0 reads. */
+  message(job: TrailOwner, { name, number }: MessagePlace): Uint8Array {
+    return number === 0 ? this.inTrail(job, 'message', name) : this.inTrail(job, 'message-next', `${number}/${name}`);
+  }
+
+  messageId(job: TrailOwner, { name, number }: MessagePlace): Uint8Array {
+    return this.inTrail(job, 'message-id', `${number}/${name}`);
+  }
+
+  /** All messages of a job, and their IDs. */
+  messages(job: TrailOwner): KeyRange {
+    return prefixRange(`${this.trailPrefix(job)}message`);
+  }
+
   get groupLanes(): string[] {
     return [GROUP_LANE, STEP_GROUP_LANE];
   }
 
   get deadFolders(): DeadFolder[] {
-    return this.hasSteps ? ['dead', 'dead-steps'] : ['dead'];
+    return ['dead', 'dead-steps'];
   }
 
   /** The keys that workers watch: everything from `busy/` to `todo/`. It leaves out `_trail/`, `tries/` and `window`. */

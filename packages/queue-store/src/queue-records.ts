@@ -6,6 +6,9 @@ import type { mvccpb } from '@distrokv/proto';
 const MAX_MESSAGE_CHARS = 1000;
 const MAX_STACK_CHARS = 4000;
 
+/** The value of `result/<id>` for a job that only keeps its ID. Every release takes that key for a duplicate. */
+export const NO_RESULT: Uint8Array = utf8('\0no result');
+
 /** The value of `tries/<id>`, which each claim writes. */
 export interface Tries {
   /** The number of the attempt that the claim starts. */
@@ -18,6 +21,10 @@ export interface Tries {
   readonly sinceMs?: number;
   /** For a job with steps: how many it had stored when this was written. It is absent in a first claim. */
   readonly steps?: number | undefined;
+  /** The option `attempts` of the step that those are followed by, once a run has reached it. */
+  readonly stepAttempts?: number | undefined;
+  /** Set if the last run has failed outside of any step, or has exceeded a step's own timeout in its last attempt. */
+  readonly ending?: 'between-steps' | 'timed-out' | undefined;
   /** Set if the job has failed for good, and is not dead yet only because a worker's `onDead` has failed. */
   readonly isDying?: true | undefined;
 }
@@ -53,7 +60,8 @@ export function readTries({ value, version }: Pick<mvccpb.KeyValue, 'value' | 'v
 
 /** A run that has stored a step was the first attempt of the step after it. */
 export function triesOfNextStep(tries: Tries, storedSteps: number): Tries {
-  return storedSteps > (tries.steps ?? 0) && tries.isDying !== true ? { ...tries, attempt: 1, crashes: 0 } : tries;
+  if (storedSteps <= (tries.steps ?? 0) || tries.isDying === true) return tries;
+  return { ...tries, attempt: 1, crashes: 0, stepAttempts: undefined, ending: undefined };
 }
 
 export function readFailure(pair: Pick<mvccpb.KeyValue, 'value'> | undefined): Failure | undefined {

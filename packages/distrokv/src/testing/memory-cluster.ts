@@ -5,6 +5,7 @@ import { type Store, storeOn } from '@distrokv/kv';
 import { OwnChannel, type OwnServer } from '@distrokv/server';
 import { Cluster, type Machine } from '@distrokv/sim/cluster';
 import { memberConfig } from '../embedded/member-config.ts';
+import { type IdleOptions, untilIdle } from './idle.ts';
 import { DATA_DIRECTORY, SMALL_SIZES, type TestEnvironment, clientEnv, createTestEnvironment, storeEnv } from './memory-member.ts';
 import type { TestClock } from './test-clock.ts';
 
@@ -33,6 +34,8 @@ export interface MemoryCluster extends AsyncDisposable {
   cutOff(member: string): void;
   /** Removes all partitions. */
   heal(): void;
+  /** Like {@link MemoryStore.untilIdle}, for the workers of all connected stores. */
+  untilIdle(options?: IdleOptions): Promise<void>;
   /** Closes all connected stores and stops all members. */
   close(): Promise<void>;
 }
@@ -120,6 +123,10 @@ class TestCluster implements MemoryCluster {
 
   heal(): void {
     this.#cluster.heal();
+  }
+
+  untilIdle(options?: IdleOptions): Promise<void> {
+    return untilIdle(this.#testEnv, this.#stores, options);
   }
 
   async close(): Promise<void> {

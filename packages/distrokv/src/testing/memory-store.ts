@@ -3,6 +3,7 @@ import { is } from '@distrokv/base';
 import { type KvWarning, type Store, checkOptions, storeOn, withOnWarning } from '@distrokv/kv';
 import { createInProcessClient } from '../embedded/in-process-client.ts';
 import { limitRemediesOf } from '../embedded/option-names.ts';
+import { type IdleOptions, untilIdle } from './idle.ts';
 import { clientEnv, createTestEnvironment, startMember, storeEnv } from './memory-member.ts';
 import { ageHistoryBySkips } from './skipped-history.ts';
 import type { TestClock } from './test-clock.ts';
@@ -11,6 +12,13 @@ import type { TestClock } from './test-clock.ts';
 export interface MemoryStore extends Store {
   /** The store's clock. Advance it to expire keys and to make delayed jobs due. */
   readonly clock: TestClock;
+  /**
+   * Resolves when no job is running or due in any queue for which this store has a worker. It does not wait for a job that is
+   * delayed, such as by a backoff or a sleep, nor for a paused queue.
+   *
+   * @throws {@link KvError} `cancelled` after the timeout, with a message that names such a job.
+   */
+  untilIdle(options?: IdleOptions): Promise<void>;
 }
 
 /** Options for {@link memoryStore}. */
@@ -83,5 +91,5 @@ export async function memoryStore(options: MemoryStoreOptions = {}): Promise<Mem
     rehearses: runsTwice,
     limitRemedies: limitRemediesOf('memoryStore'),
   });
-  return Object.assign(store, { clock: testEnv.time });
+  return Object.assign(store, { clock: testEnv.time, untilIdle: (idle?: IdleOptions) => untilIdle(testEnv, [store], idle) });
 }

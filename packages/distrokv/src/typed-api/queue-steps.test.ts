@@ -9,7 +9,8 @@ import { type Fixture, type Interceptor, setUp } from '../test-support/store-fix
 import { memoryStore } from '../testing/index.ts';
 
 const forever = new Promise<never>(() => undefined);
-const STEPS = { steps: true } as const;
+/** The IDs of finished jobs expire at once, so that a test can expect that no key is left. */
+const STEPS = { steps: true, keep: '1ms' } as const;
 
 async function setUpQueue(t: TestContext, interceptor?: Interceptor) {
   const fixture = await setUp(t, interceptor);
@@ -27,7 +28,9 @@ async function setUpQueue(t: TestContext, interceptor?: Interceptor) {
         for (const { key, value } of kvs) await fixture.admin.put(name + fromUtf8(key).slice(1), value);
       };
     },
-    untilState: (state: string | undefined, id = 'job') => fixture.until(async () => (await queue.get(id))?.state === state),
+    /** A job that is done is gone once its ID has expired. */
+    untilState: (state: string | undefined, id = 'job') =>
+      fixture.until(async () => (await queue.get(id))?.state === state && (await fixture.count(`q/result/${id}`)) === 0),
   };
 }
 
@@ -77,7 +80,6 @@ test('only a final failure is a StepError, and a retry repeats that step unless 
         });
       } catch (error) {
         caught.push(error instanceof StepError);
-        // Before the last attempt, this step must not run even though the handler asks for it.
         if (value === 'refunds') await note(job, 'refund');
         throw error;
       }
@@ -90,7 +92,7 @@ test('only a final failure is a StepError, and a retry repeats that step unless 
   ] as const) {
     await queue.send(id, { id });
     await untilState('dead', id);
-    assert.deepEqual([effects.splice(0).join(' '), caught.splice(0)], [first, [false, true]]);
+    assert.deepEqual([effects.splice(0).join(' '), caught.splice(0)], [first, [true]]);
     assert.equal(await queue.retry(id), true);
     await untilState('dead', id);
     assert.deepEqual([effects.splice(0).join(' '), (await queue.get(id))?.error?.message], [again, 'step "issue" failed: sold out']);
@@ -100,7 +102,7 @@ test('only a final failure is a StepError, and a retry repeats that step unless 
   assert.deepEqual(steps, ['charge', 'step "issue" failed: sold out', 'refund']);
 });
 
-test('a sleep and a wait cost no attempt, are shown by get, and end the run whatever the handler catches', async (t) => {
+test('a sleep and a wait cost no attempt, are shown by get, and never reject', async (t) => {
   const { queue, effects, note, untilState, until, advance, now, warnings } = await setUpQueue(t);
   queue.work(
     async (_, job) => {
@@ -129,7 +131,7 @@ test('a sleep and a wait cost no attempt, are shown by get, and end the run what
 
 test('a job takes one message for each name, early or not, unless it has timed out', async (t) => {
   const { kv, count, until } = await setUp(t);
-  const queue = kv.queue('q', text, { steps: true, messages: { early: text, late: text, last: json<number>() } });
+  const queue = kv.queue('q', text, { ...STEPS, messages: { early: text, late: text, last: json<number>() } });
   const received: unknown[] = [];
   const waitsFor = (name: string): Promise<void> => until(async () => (await queue.get('job'))?.waitingFor?.name === name);
   await queue.send('', { id: 'job' });
@@ -172,12 +174,14 @@ test('a misuse makes the job dead at once, and its error names the step', async 
     parallel: [(job) => Promise.all([note(job, 'a'), note(job, 'b')]), /^step "b": it has started during the step "a"/],
     nested: [(job) => job.step('a', () => note(job, 'b')), /^step "b": it has started during the step "a"/],
     unawaited: [(job) => void job.step('a', () => forever), /^step "a": the handler has returned without awaiting it/],
-    date: [(job) => job.step('a', () => ({ at: new Date() }) as never), /^step "a": the value is not plain JSON/],
-    map: [(job) => job.transaction('a', () => new Map() as never), /^step "a": the value is not plain JSON/],
-    caught: [
-      (job) => job.step('a', () => NaN).catch(() => note(job, 'b').catch(() => undefined)),
-      /^step "a": the value is not plain JSON/,
-    ],
+    unfinished: [(job) => job.step('a', () => [forever] as never), /^step "a": its result has a promise/],
+    inTransaction: [(job) => job.transaction('a', () => note(job, 'b')), /^step "b": it has started during the step "a"/],
+    caught: [(job) => job.step('', () => 1).catch(() => note(job, 'b')), /^step "": its name/],
+    option: [(job) => job.step('a', () => effects.push('a'), { retries: 1 } as never), /^step "a": .*unknown option retries/],
+    attempts: [(job) => job.transaction('a', () => effects.push('a'), { attempts: '2' as never }), /^step "a": .*positive integer/],
+    backoff: [(job) => job.step('a', () => effects.push('a'), { backoff: '1s' as never }), /^step "a": .*must be a function/],
+    timeout: [(job) => job.step('a', () => effects.push('a'), { timeout: 5 as never }), /^step "a": .*must be a duration/],
+    nameless: [(job) => job.waitFor('a', [], { timeout: '1s' }), /^step "a": expected the name of a message/],
     large: [(job) => job.step('a', () => 'x'.repeat(256 << 10)), /^step "a": the job's steps would store \d+ bytes/],
     promise: [(job) => job.step('a', Promise.resolve() as never), /^step "a": expected a function/],
     endless: [(job) => job.receive('a', undefined as never), /^step "a": it needs a timeout/],
@@ -201,26 +205,28 @@ test('a misuse makes the job dead at once, and its error names the step', async 
 });
 
 for (const [changed, named] of [
-  ['a x nap c', 'x'],
-  ['a nap c', 'nap'],
-  ['b a nap c', 'b'],
-  ['x a b nap c', 'x'],
+  ['a x nap c', 'b'],
+  ['a nap c', 'b'],
+  ['b a nap c', 'a'],
+  ['x a b nap c', 'a'],
   ['a b', 'nap'],
 ] as const)
   test(`a job that has passed "a b nap" has no effect under the steps "${changed}", and continues under the former ones`, async (t) => {
-    const { queue, effects, note, untilState } = await setUpQueue(t);
+    const { queue, effects, note, untilState, until } = await setUpQueue(t);
     let names = 'a b nap c';
-    queue.work(async (_, job) => {
+    const handler = async (_: string, job: StepJob): Promise<void> => {
       for (const name of names.split(' ')) await (name === 'nap' ? job.sleep(name, '1d') : note(job, name));
-    });
+    };
+    queue.work(handler);
     await queue.send('', { id: 'job' });
     await untilState('delayed');
     names = changed;
     await queue.runNow('job');
-    await untilState('dead');
-    assert.match((await queue.get('job'))?.error?.message ?? '', new RegExp(`^step "${named}": .*deploy the former steps`));
+    await until(async () => (await queue.get('job'))?.error !== undefined);
+    const { state, error } = (await queue.get('job')) ?? assert.fail();
+    assert.match(`${state}: ${error?.message}`, new RegExp(`^waiting: .*stored the step "${named}".*deploy the release`));
     names = 'a b nap c';
-    await queue.retry('job');
+    queue.work(handler);
     await untilState(undefined);
     assert.deepEqual(effects, ['a', 'b', 'c']);
   });
@@ -357,7 +363,7 @@ for (const kind of ['sleep', 'receive'] as const)
 for (const steps of [false, true])
   test(`tx.cancel and tx.send replace a job ${steps ? 'with' : 'without'} steps whose result is kept`, async (t) => {
     const { kv, until } = await setUp(t);
-    const queue = kv.queue('q', text, { results: text, ...((steps ? STEPS : {}) as object) });
+    const queue = kv.queue('q', text, { results: text, ...({ steps } as object) });
     for (const value of ['first', 'second']) {
       await kv.transaction((tx) => tx.cancel(queue, 'job').then(() => tx.send(queue, value, { id: 'job' })));
       assert.equal(await kv.get('q/result/job'), undefined);
@@ -480,7 +486,7 @@ for (const isApplied of [true, false])
     );
     await queue.send('', { id: 'job' });
     await until(async () => (await count('q/')) === 0);
-    assert.deepEqual([await kv.get('paid'), effects], ['1', ['Suspension']]);
+    assert.deepEqual([await kv.get('paid'), effects], ['1', []]);
   });
 
 test('groups, priorities, schedules, postponements, results and the listings work as for any job', async (t) => {

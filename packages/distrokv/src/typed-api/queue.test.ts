@@ -109,7 +109,7 @@ test('due jobs start by priority and then in order, also when they are sent to a
   assert.deepEqual(ran, ['high', 'a', 'urgent', 'b', 'c', 'low', 'late']);
 });
 
-test("a caller's ID deduplicates while its job is unfinished or dead, also in a transaction", async (t) => {
+test("a caller's ID deduplicates while its job is unfinished, also in a transaction", async (t) => {
   const { kv, queue, untilState } = await setUpQueue(t);
   const id = 'user/é\n1';
   await kv.transaction(async (tx) => ['first', 'second'].forEach((value) => tx.send(queue, value, { id })));
@@ -117,7 +117,7 @@ test("a caller's ID deduplicates while its job is unfinished or dead, also in a 
   const ran: string[] = [];
   queue.work((value) => assert.ok(ran.push(value) > 1), { attempts: 1 });
   await untilState(id, 'dead');
-  await queue.send('fourth', { id });
+  await assert.rejects(queue.send('fourth', { id }), { code: 'conflict' });
   await queue.retry(id);
   await untilState(id, undefined);
   await queue.send('fifth', { id });

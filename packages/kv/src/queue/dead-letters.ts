@@ -1,7 +1,7 @@
 // The space `NAME/dead/` of a queue. Deleting its jobs also deletes the reasons of their failures, in order with other calls on them.
 // With steps, it is `NAME/dead-steps/`. Each such job has keys in ranges that also hold unfinished jobs, so it is deleted on its own.
 import { quote } from '@distrokv/base';
-import { QueueKeys, nestedIds, rangePages, readFailure, readerAtOneRevision, removalOf } from '@distrokv/queue-store';
+import { QueueKeys, countDeadWithSteps, nestedIds, rangePages, readFailure, readerAtOneRevision, removalOf } from '@distrokv/queue-store';
 import type { Call, Guard } from '../call.ts';
 import { bytes } from '../codecs/bytes.ts';
 import type { Codec } from '../codecs/codec.ts';
@@ -9,10 +9,11 @@ import { removeRange } from '../coordination/txn-builders.ts';
 import { KvError, throwAfterEffect } from '../errors.ts';
 import { type Range, singleKeyRange } from '../key-range.ts';
 import type { Session } from '../session.ts';
-import type { Bounds, Space } from '../space.ts';
+import type { Bounds, PagedListing, Space } from '../space.ts';
 import { type Condition, checkClaim, claimConditions, commit, nothingNewer, unchanged } from '../spaces/commit.ts';
 import { type Namespace, namespaceOf } from '../spaces/namespace.ts';
 import { type Companions, checkClear, clear, conditionsOfDelete, remove } from '../spaces/writes.ts';
+import { listing } from '../spaces/listing.ts';
 import { asOneOperation } from './enqueue.ts';
 import { type StoredJob, findJob, sourceOf, untilNotCompacted } from './find-job.ts';
 import { type Plan, planOf } from './requests.ts';
@@ -40,6 +41,34 @@ export function deadLetters<T>(session: Session, root: Space<string>, keys: Queu
   };
   dead.delete = (id, options = {}) => session.accept(() => remove(jobs, id, options, companions));
   dead.clear = (bounds, options = {}) => session.accept(() => clear(jobs, bounds, options, companions));
+  return withoutHiddenJobs(session, keys, dead);
+}
+
+/** A space has one prefix, so this one lacks the dead jobs with steps. Its reads reject if their answer would leave such a job out. */
+function withoutHiddenJobs<T>(session: Session, keys: QueueKeys, dead: Space<T>): Space<T> {
+  const check = async ({ signal }: Call = {}, id?: string): Promise<void> => {
+    const range = id === undefined ? undefined : singleKeyRange(keys.of('dead-steps', id));
+    if ((await countDeadWithSteps(keys, sourceOf(session, { signal }, false).read, range, 1)) === 0) return;
+    const remedy = "pass steps: true to kv.queue, or call list('dead')";
+    throw new KvError('conflict', `queue ${keys.name} has dead jobs with steps, which this space dead does not hold; ${remedy}`);
+  };
+  const checked = async <A>(read: Promise<A>, options?: Call, id?: string): Promise<A> => {
+    const answer = await read;
+    if (id === undefined || answer === undefined) await check(options, id);
+    return answer;
+  };
+  const checkedListing = <A>(all: PagedListing<A>, options?: Call): PagedListing<A> => ({
+    ...listing(session, async function* () {
+      yield* all;
+      await check(options);
+    }),
+    page: (cursor) => session.accept(() => checked(all.page(cursor), options)),
+  });
+  const plain = { ...dead };
+  dead.get = (id, options) => session.accept(() => checked(plain.get(id, options), options, id));
+  dead.count = (options) => session.accept(() => checked(plain.count(options), options));
+  dead.list = ((options) => checkedListing(plain.list(options), options)) as Space<T>['list'];
+  dead.keys = ((options) => checkedListing(plain.keys(options), options)) as Space<T>['keys'];
   return dead;
 }
 

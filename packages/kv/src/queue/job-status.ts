@@ -4,6 +4,7 @@ import { decodeBorrowed } from '../codecs/codec.ts';
 import { dateAt } from '../date.ts';
 import { codecOfMessage } from './messages.ts';
 import type { QueueConfig } from './queue-config.ts';
+import { resultOf } from './step-result.ts';
 import type { FinishedStep, JobStatus } from './types.ts';
 
 export interface JobFacts extends Omit<JobReport, 'pair' | 'failure' | 'token'> {
@@ -26,18 +27,24 @@ export function statusFrom<T, R>(queue: QueueConfig<T, R>, job: JobFacts, trail?
     error: failure && { message: failure.message, stack: failure.stack, time: dateAt(failure.timeMs) },
     ...(finished && { steps: finished.map((step) => finishedStep(queue, step)) }),
     ...(pending && {
-      waitingFor: { name: pending.name, kind: pending.kind === 'sleep' ? 'sleep' : 'receive', until: dateAt(pending.untilMs ?? 0) },
+      waitingFor: {
+        name: pending.name,
+        kind: pending.kind === 'sleep' ? 'sleep' : 'receive',
+        until: dateAt(pending.untilMs ?? 0),
+        ...(pending.messages && { messages: pending.messages }),
+      },
     }),
   };
 }
 
 function finishedStep<T, R>(queue: QueueConfig<T, R>, step: TrailReport['finished'][number]): FinishedStep {
-  const { name, kind, timeMs, result, message, failure, isTimedOut } = step;
+  const { name, kind, timeMs, message, taken, failure, isTimedOut } = step;
+  const value = message ? orUndefined(() => decodeBorrowed(codecOfMessage(queue, taken?.name ?? name), message)) : resultOf(step);
   return {
     name,
     kind,
     time: dateAt(timeMs),
-    result: message ? orUndefined(() => decodeBorrowed(codecOfMessage(queue, name), message)) : result,
+    result: taken ? { name: taken.name, value } : value,
     ...(failure !== undefined && { error: failure }),
     ...(isTimedOut && { timedOut: true }),
   };

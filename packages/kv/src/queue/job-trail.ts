@@ -1,16 +1,27 @@
 // The trail of a claimed job: the steps and the messages that its claim has read, and the writes that add a step.
 //
 // Each write requires the claim. Only one run adds steps at a time, so a repeated write stores the same again.
-import { EMPTY, parseJson } from '@distrokv/base';
+import { parseJson } from '@distrokv/base';
 import { type etcdserverpb } from '@distrokv/proto';
-import { type StepRecord, type StoredStep, type Trail, encodeRecord, readTrail, trailBytes } from '@distrokv/queue-store';
+import {
+  type MessagePlace,
+  type StepRecord,
+  type StoredStep,
+  type Trail,
+  encodeRecord,
+  firstArrived,
+  nextPlaces,
+  readTrail,
+  trailBytes,
+} from '@distrokv/queue-store';
 import type { Claim } from '../call.ts';
 import { registerClaim } from '../claims.ts';
 import { retryTransient } from '../coordination/retry.ts';
-import { firstKeyValue, get, isAbsent, isCreatedAt, put } from '../coordination/txn-builders.ts';
+import { firstKeyValue, get, getRange, isAbsent, isCreatedAt, put, rangeIn } from '../coordination/txn-builders.ts';
 import { KvError } from '../errors.ts';
 import type { ClaimedJob } from './job-claims.ts';
 import type { QueueConfig } from './queue-config.ts';
+import { resultOf, withTypes } from './step-result.ts';
 import { MAX_TRAIL_BYTES, exactJson } from './trail-limits.ts';
 import type { TxnBatcher, TxnResult } from './txn-batcher.ts';
 
@@ -23,6 +34,9 @@ export class JobTrail {
   readonly #job: ClaimedJob;
   readonly #batcher: TxnBatcher;
   readonly #claimed: Trail;
+  /** The messages that this run has taken so far. */
+  readonly #taken: MessagePlace[] = [];
+  #messages: Trail['messages'];
   #length: number;
   #bytes: number;
 
@@ -31,6 +45,7 @@ export class JobTrail {
     this.#job = job;
     this.#batcher = batcher;
     this.#claimed = readTrail(queue.keys, job.todo, job.trail ?? []);
+    this.#messages = this.#claimed.messages;
     this.#length = this.#claimed.steps.length;
     this.#bytes = this.#claimed.stepBytes;
   }
@@ -56,23 +71,39 @@ export class JobTrail {
     return this.#claimed.steps[index];
   }
 
-  /** Returns a message that came before the claim. */
-  message(name: string): Uint8Array | undefined {
-    return this.#claimed.messages.get(name);
+  /** Returns a message that came before the claim, or before the last `amend`. */
+  message({ name, number }: MessagePlace): Uint8Array | undefined {
+    return this.#messages.get(name)?.get(number)?.value;
+  }
+
+  /** Like `message`, and makes `nextMessage` pass over it. */
+  take(place: MessagePlace): Uint8Array | undefined {
+    this.#taken.push(place);
+    return this.message(place);
+  }
+
+  /** Finds the oldest message with one of these names that has not been taken. */
+  nextMessage(names: readonly string[]): MessagePlace | undefined {
+    return firstArrived({ messages: this.#messages }, nextPlaces(names, this.#taken));
+  }
+
+  /** The keys at which `nextMessage` looks. */
+  nextMessageKeys(names: readonly string[]): Uint8Array[] {
+    return nextPlaces(names, this.#taken).map((place) => this.messageKeyOf(place));
   }
 
   keyOf(name: string): Uint8Array {
     return this.#queue.keys.inTrail(this.#job.todo, 'step', name);
   }
 
-  messageKeyOf(name: string): Uint8Array {
-    return this.#queue.keys.inTrail(this.#job.todo, 'message', name);
+  messageKeyOf(place: MessagePlace): Uint8Array {
+    return this.#queue.keys.message(this.#job.todo, place);
   }
 
   /** Returns the record of the next step. Throws a TypeError if it cannot be stored. */
   encode(name: string, facts: StepFacts): Uint8Array {
     const timeMs = Math.floor(this.#queue.session.env.clock.wallMs());
-    const record = exactJson.encode({ index: this.#length, timeMs, ...facts } satisfies StepRecord);
+    const record = encodeStep({ index: this.#length, timeMs, ...facts });
     const bytes = this.#bytes + trailBytes(name, record);
     if (bytes <= MAX_TRAIL_BYTES) return record;
     throw new TypeError(
@@ -96,21 +127,30 @@ export class JobTrail {
     this.#length++;
     this.#bytes += trailBytes(name, record);
     await this.#sync();
-    return (parseJson(record) as StepRecord).result;
+    return resultOf(parseJson(record) as StepRecord);
   }
 
-  /** Stores that a `receive` has timed out, unless its message has come after all. Resolves to that message. */
-  async timeOut({ name, index, kind, timeMs, untilMs = 0 }: StoredStep): Promise<Uint8Array | undefined> {
-    const [{ busy, fence }, key] = [this.#job, this.messageKeyOf(name)];
+  /** Stores that a wait has timed out. Resolves to false if one of its messages has come after all. */
+  timeOut(step: StoredStep, messageKeys: readonly Uint8Array[]): Promise<boolean> {
+    return this.amend(step, { isTimedOut: true }, messageKeys);
+  }
+
+  /** Stores how a wait has ended. If one of the keys `absent` exists, it reads the messages again instead, and resolves to false. */
+  async amend(step: StoredStep, ending: Pick<StepRecord, 'isTimedOut' | 'taken'>, absent: readonly Uint8Array[]): Promise<boolean> {
+    const { name, modRevision: _, ...record } = step;
+    const { busy, fence, todo } = this.#job;
+    const { keys } = this.#queue;
     const { succeeded, responses } = await this.#submit({
-      compare: [isCreatedAt(busy, fence), isAbsent(key)],
-      success: [this.putOf(name, encodeRecord({ index, kind, timeMs, untilMs, isTimedOut: true } satisfies StepRecord))],
-      failure: [get(busy), get(key)],
+      compare: [isCreatedAt(busy, fence), ...absent.map((key) => isAbsent(key))],
+      success: [this.putOf(name, encodeRecord({ ...record, ...ending } satisfies StepRecord))],
+      failure: [get(busy), getRange(keys.messages(todo))],
     });
-    const [claim, message] = responses.map(firstKeyValue);
-    if (!succeeded && claim?.createRevision !== fence) throw this.#lost();
+    if (!succeeded) {
+      if (responses.map(firstKeyValue)[0]?.createRevision !== fence) throw this.#lost();
+      this.#messages = readTrail(keys, todo, rangeIn(responses[1]).kvs).messages;
+    }
     await this.#sync();
-    return succeeded ? undefined : (message?.value ?? EMPTY);
+    return succeeded;
   }
 
   /** A power failure must not take back a step on which the effect of the next one rests. */
@@ -124,5 +164,13 @@ export class JobTrail {
 
   #lost(): KvError {
     return new KvError('lost', `job ${this.#job.todo.id} was cancelled, or its claim was lost and another worker may run it`);
+  }
+}
+
+function encodeStep(record: StepRecord): Uint8Array {
+  try {
+    return exactJson.encode(record);
+  } catch {
+    return encodeRecord({ ...record, ...withTypes(record.result) } satisfies StepRecord);
   }
 }

@@ -2,8 +2,11 @@
 //
 // A message is a key in the job's trail. The job suspends itself only while that key is absent, and times out only then too. A
 // sender in turn requires the job and its `receive` to be unchanged, so no message falls between the two.
-import { equalBytes } from '@distrokv/base';
-import { hasteningOf, trailBytes } from '@distrokv/queue-store';
+//
+// A `receive` takes the first message of its name. A `waitFor` takes the next one, so a name can have several messages. They stay
+// until the job ends, and a repeated one is recognized by its `messageId` or, without that, by its value.
+import { equalBytes, utf8 } from '@distrokv/base';
+import { type Trail, hasteningOf, trailBytes } from '@distrokv/queue-store';
 import type { Call } from '../call.ts';
 import { type Codec, encodeWith } from '../codecs/codec.ts';
 import { put } from '../coordination/txn-builders.ts';
@@ -15,6 +18,7 @@ import type { QueueConfig } from './queue-config.ts';
 import { type Plan, applyPlan, planOf } from './requests.ts';
 import { checkName } from './send.ts';
 import { MAX_TRAIL_BYTES, MAX_TRAIL_KEYS, exactJson } from './trail-limits.ts';
+import type { MessageOptions } from './types.ts';
 
 type Target = Pick<QueueConfig<unknown, unknown>, 'session' | 'keys' | 'messages'>;
 
@@ -22,6 +26,7 @@ export interface Message {
   readonly id: string;
   readonly name: string;
   readonly value: Uint8Array;
+  readonly messageId: string | undefined;
 }
 
 /** What a call on a job returns, and what it must commit for that to be true. */
@@ -39,9 +44,10 @@ export function codecOfMessage({ messages }: Pick<Target, 'messages'>, name: str
   throw new TypeError(`the queue's option messages has no codec for ${JSON.stringify(name)}`);
 }
 
-export function newMessage(queue: Target, id: string, name: string, value: unknown): Message {
+export function newMessage(queue: Target, id: string, name: string, value: unknown, { messageId }: MessageOptions): Message {
   if (value === undefined) throw new TypeError('notify: the value must not be undefined, which stands for a timeout');
-  return { id, name, value: encodeWith(codecOfMessage(queue, name), value) };
+  if (messageId !== undefined) checkName('messageId', messageId);
+  return { id, name, messageId, value: encodeWith(codecOfMessage(queue, name), value) };
 }
 
 export function notify(queue: Target, message: Message, options: Call): Promise<boolean> {
@@ -55,7 +61,8 @@ export function notify(queue: Target, message: Message, options: Call): Promise<
 }
 
 /** Reads the job at the revision `at`, or at the current one if that is 0. */
-export async function planMessage({ session, keys }: Target, { id, name, value }: Message, at: number, call: Call): Promise<Decision> {
+export async function planMessage({ session, keys }: Target, message: Message, at: number, call: Call): Promise<Decision> {
+  const { id, name, value, messageId } = message;
   const stored = await findJobAt(session, keys, id, at, call);
   const { revision, withSteps } = stored;
   const pair = stored.todo ?? stored.dead;
@@ -66,28 +73,58 @@ export async function planMessage({ session, keys }: Target, { id, name, value }
       'conflict',
       `job ${id} of queue ${keys.name} was sent without the option steps, and takes no message until it has started; pass steps: true where it is sent`,
     );
-  const { steps, messages, messageBytes } = await findTrail(session, keys, withSteps, revision, call);
-  const [step, earlier] = [steps.find((each) => each.name === name), messages.get(name)];
+  const trail = await findTrail(session, keys, withSteps, revision, call);
+  const { steps, messages, messageBytes } = trail;
   const isSameJob = unchanged(pair.key, pair.modRevision);
-  if (earlier !== undefined || step?.isTimedOut === true)
-    return { conditions: [isSameJob], changes: [], result: earlier !== undefined && equalBytes(earlier, value), revision };
-  if (messages.size >= MAX_TRAIL_KEYS || messageBytes + trailBytes(name, value) > MAX_TRAIL_BYTES)
+  const result = answerWithoutStoring(keys, trail, message);
+  if (result !== undefined) return { conditions: [isSameJob], changes: [], result, revision };
+  const count = [...messages.values()].reduce((sum, { size }) => sum + size, 0);
+  if (count >= MAX_TRAIL_KEYS || messageBytes + trailBytes(name + (messageId ?? ''), value) > MAX_TRAIL_BYTES)
     throw new KvError(
       'too-large',
       `job ${id} of queue ${keys.name} can have ${MAX_TRAIL_KEYS} messages with ${MAX_TRAIL_BYTES} bytes in all; store large data under a key, and send that key`,
     );
-  const waking = step?.kind === 'receive' ? hasteningOf(keys, stored, session.env.clock.wallMs()) : undefined;
+  const step = steps.find((each) => each.name === name);
+  const last = steps.at(-1);
+  const isAwaited = last?.kind === 'receive' && !last.taken && !last.isTimedOut && (last.messages ?? [last.name]).includes(name);
+  const place = { name, number: Math.max(-1, ...(messages.get(name)?.keys() ?? [])) + 1 };
+  const idEntry = messageId === undefined ? [] : [put(keys.messageId(withSteps, place), utf8(messageId))];
+  const waking = isAwaited ? hasteningOf(keys, stored, session.env.clock.wallMs()) : undefined;
   const { conditions, changes } = waking ? planOf(waking) : { conditions: [isSameJob], changes: [] };
   return {
     conditions: [
       ...conditions,
       unchanged(keys.inTrail(withSteps, 'step', name), step?.modRevision ?? 0),
-      nothingNewer(keys.trail(withSteps, 'message'), revision),
+      nothingNewer(keys.messages(withSteps), revision),
     ],
-    changes: [...changes, put(keys.inTrail(withSteps, 'message', name), value)],
+    changes: [...changes, put(keys.message(withSteps, place), value), ...idEntry],
     result: true,
     revision,
   };
+}
+
+/** Returns true for a message that the job has already, false for one that no step can take, and undefined for a new one. */
+function answerWithoutStoring(
+  keys: Target['keys'],
+  { steps, messages }: Trail,
+  { id, name, value, messageId }: Message,
+): boolean | undefined {
+  const earlier = [...(messages.get(name) ?? [])];
+  const [number, same] =
+    earlier.find(([, each]) => each.id === messageId && (messageId !== undefined || equalBytes(each.value, value))) ?? [];
+  if (same !== undefined) {
+    // This is either a repeated call or the message for the next round, and a guess would lose one or count one twice.
+    if (messageId === undefined && steps.some(({ taken }) => taken?.name === name && taken.number === number))
+      throw new KvError(
+        'conflict',
+        `job ${id} of queue ${keys.name} has already taken a message "${name}" with this value; pass a messageId, which tells a new message from a repeated one`,
+      );
+    return equalBytes(same.value, value);
+  }
+  if (steps.some((step) => step.messages?.includes(name))) return undefined;
+  const receive = steps.find((step) => step.name === name && step.kind === 'receive' && step.messages === undefined);
+  const isSecond = earlier.length > 0 && (messageId === undefined || receive !== undefined);
+  return isSecond || receive?.isTimedOut === true ? false : undefined;
 }
 
 /** Requires that no job with this ID has appeared. */

@@ -14,6 +14,10 @@ import type { Job } from './types.ts';
 const MAX_PROGRESS_BYTES = 4096;
 const progressCodec = json();
 
+export function timeoutError(limitMs: number): KvError {
+  return new KvError('lost', `the attempt exceeded its timeout of ${limitMs} ms`);
+}
+
 export class RunningJob implements Disposable {
   readonly job: Required<Job>;
   readonly #session: Session;
@@ -25,7 +29,6 @@ export class RunningJob implements Disposable {
   /** Defined while the job's group waits for the handler to stop. */
   #stopped: PromiseWithResolvers<void> | undefined;
   #timeoutError: KvError | undefined;
-  #restartTimeout: (() => void) | undefined;
   /** The latest progress that has not been sent, and the loop that sends it. */
   #progress: Uint8Array | undefined;
   #reporting: Promise<void> | undefined;
@@ -59,17 +62,15 @@ export class RunningJob implements Disposable {
   async within<A>(limitMs: number, work: A | Promise<A>): Promise<A> {
     using limit = new CancelScope(this.#session.env.timers);
     limit.abortAfter(limitMs);
-    this.#restartTimeout = () => limit.abortAfter(limitMs);
     const timedOut = limit.whenAborted.then(() => {
-      this.#timeoutError = new KvError('lost', `the attempt exceeded its timeout of ${limitMs} ms`);
-      throw this.#timeoutError;
+      throw this.timeOut(limitMs);
     });
     return await Promise.race([work, timedOut]);
   }
 
-  /** Gives the next step the whole limit of `within`. */
-  restartTimeout(): void {
-    if (!this.#hasEnded) this.#restartTimeout?.();
+  /** Returns the error with which the job's signal will abort when the attempt ends. */
+  timeOut(limitMs: number): KvError {
+    return (this.#timeoutError = timeoutError(limitMs));
   }
 
   /** Aborts the job's signal, and resolves when the attempt has ended. It returns undefined if that has ended already. */

@@ -7,13 +7,19 @@ import { removalOf } from '@distrokv/queue-store';
 import type { Call } from '../call.ts';
 import { remove } from '../coordination/txn-builders.ts';
 import { mapKeyOf } from '../key-range.ts';
+import { checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
-import { type PlannedJob, asOneOperation, mergeSends, planSend } from './enqueue.ts';
+import { unchanged } from '../spaces/commit.ts';
+import { type PlannedJob, asOneOperation, checkNotDead, deadKeysOf, mergeSends, planSend } from './enqueue.ts';
 import { findJobAt } from './find-job.ts';
 import { type Decision, absenceOf, newMessage, planMessage } from './messages.ts';
 import { partsOf } from './queue.ts';
 import { type Plan, planOf } from './requests.ts';
 import { type NewJob, putJob, removeLeftovers } from './send.ts';
+import type { MessageOptions } from './types.ts';
+
+/** A transaction with more keys than this may have no room for further comparisons. */
+const SMALL_TRANSACTION_KEYS = 16;
 
 /** Reads at the revision of the transaction, which is undefined until its first read. */
 type ReadAt = <A extends { readonly revision: number }>(read: (at: number | undefined) => Promise<A>) => Promise<A>;
@@ -70,10 +76,10 @@ export class TransactionJobs {
     return resultOf(calls.cancel);
   }
 
-  notify(queue: object, id: string, name: string, value: unknown): Promise<boolean> {
+  notify(queue: object, id: string, name: string, value: unknown, options: MessageOptions = {}): Promise<boolean> {
     const { config } = partsOf('notify', this.#session, queue);
     if (!config.keys.hasSteps) throw new TypeError('notify: the queue needs the option steps: true');
-    const message = newMessage(config, id, name, value);
+    const message = newMessage(config, id, name, value, checkOptions('notify', options, { messageId: true }));
     const calls = this.#callsOnStored('notify', config.keys.of('job', id), id);
     if (calls.messages?.has(name) === true) throw secondCall('notify', calls);
     const decision = this.#read((at = 0) => planMessage(config, message, at, this.#options));
@@ -89,9 +95,20 @@ export class TransactionJobs {
     }
   }
 
-  /** The function never sees the duplicates that this reads, so they need not come from its snapshot. */
-  async plan(): Promise<PlannedJob[]> {
-    return (await Promise.all(Array.from(this.#jobs.values(), (calls) => this.#planOne(calls)))).flat();
+  /**
+   * The function never sees the duplicates that this reads, so they need not come from its snapshot. `otherKeys` counts what else
+   * the transaction reads and writes.
+   */
+  async plan(otherKeys: number, isRetry: boolean): Promise<PlannedJob[]> {
+    const all = [...this.#jobs.values()];
+    const ignoring = all.flatMap(({ send, cancel }) => (send?.isNamed && send.onDuplicate === 'ignore' && !cancel ? [send] : []));
+    // A small transaction saves the read: it requires that no dead job has such an ID, and finds out why if it has to run again.
+    const compares = !isRetry && otherKeys + all.length <= SMALL_TRANSACTION_KEYS;
+    if (!compares) await checkNotDead(this.#session, ignoring, this.#options);
+    const planned = (await Promise.all(all.map((calls) => this.#planOne(calls)))).flat();
+    const [first, ...rest] = planned;
+    if (!compares || first === undefined) return planned;
+    return [{ ...first, conditions: [...first.conditions, ...ignoring.flatMap(deadKeysOf).map((key) => unchanged(key, 0))] }, ...rest];
   }
 
   async #planOne({ send, cancel, messages = new Map<string, Promise<Decision>>() }: Calls): Promise<PlannedJob[]> {

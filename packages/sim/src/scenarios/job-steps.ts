@@ -20,7 +20,7 @@ const WHOLE_LOG = /^charge (issue (message|timeout) end|refund) $/;
 /** A cancellation can cut a log short anywhere. */
 const LOG = /^(charge (issue ((message|timeout) (end )?)?|refund )?)?$/;
 
-const queueOf = ({ kv }: ApplicationProcess): StepQueue<string> => kv.queue(QUEUE, text, { steps: true });
+const queueOf = ({ kv }: ApplicationProcess): StepQueue<string> => kv.queue(QUEUE, text, { steps: true, keep: '10s' });
 
 async function append(tx: Transaction<string>, token: string, entry: string): Promise<void> {
   tx.set(`log/${token}`, `${(await tx.get(`log/${token}`)) ?? ''}${entry} `);

@@ -283,4 +283,5 @@ export const JOB_ROWS: RowsOf<StepJob> = {
   transaction: [inSteps((job) => job.transaction('write', (tx) => tx.set(`${APP}written/${job.id}`, '')))],
   sleep: [inSteps((job) => job.sleep('sleep', '100ms'))],
   receive: [inSteps((job) => job.receive('message', { timeout: '100ms' }))],
+  waitFor: [inSteps((job) => job.waitFor('wait', ['paid', 'cancelled'], { timeout: '100ms' }))],
 };

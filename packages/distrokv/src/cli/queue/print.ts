@@ -81,7 +81,7 @@ export function jobText(job: Job | JobResult<Uint8Array>, { hex }: Style): strin
     Attempts: job.attempts,
     Due: job.due && timeText(job.due),
     'Sleeps in': waitingFor?.kind === 'sleep' ? safe(waitingFor.name) : undefined,
-    'Waits for': waitingFor?.kind === 'receive' ? safe(waitingFor.name) : undefined,
+    'Waits for': waitingFor?.kind === 'receive' ? (waitingFor.messages ?? [waitingFor.name]).map(safe).join(' or ') : undefined,
     Progress: job.progress === undefined ? undefined : jsonText(job.progress),
     Value: bytesText(job.value),
     Result: bytesText(job.result),

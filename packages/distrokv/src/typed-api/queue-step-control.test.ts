@@ -1,0 +1,296 @@
+// What the handler of a job with steps can and cannot notice, the options of one step, and named waits. The simulator's scenario
+// `job-programs` composes them at random, through crashes and stalls.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type TestContext, test } from 'node:test';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { PermanentError, StepError, type StepJob, type WorkOptions, json, text } from '@distrokv/kv';
+import { memoryCluster, memoryStore } from '../testing/index.ts';
+
+const forever = new Promise<never>(() => undefined);
+const STEPS = { steps: true } as const;
+
+async function setUp(t: TestContext) {
+  const warnings: string[] = [];
+  const kv = await memoryStore({ runsTwice: false, onWarning: ({ code, message }) => warnings.push(`${code}: ${message}`) });
+  t.after(() => kv.close());
+  const queue = kv.queue('q', text, STEPS);
+  return {
+    kv,
+    queue,
+    warnings,
+    effects: [] as unknown[],
+    /** Runs the job `job` until it is done or dead. */
+    async run(handler: (job: StepJob) => unknown, options: WorkOptions<string> = {}) {
+      await using _worker = queue.work((_, job) => handler(job), { backoff: () => '0ms', ...options });
+      return await queue.wait(await queue.send('', { id: 'job' }));
+    },
+  };
+}
+
+test('a sleep, a wait and a retry run neither catch nor finally, and abort the signal', async (t) => {
+  const { run, effects } = await setUp(t);
+  const signals: AbortSignal[] = [];
+  await run(async (job) => {
+    signals.push(job.signal);
+    for (let i = 0; i < 2; i++)
+      try {
+        await job.sleep(`sleep ${i}`, '0ms');
+        await job.receive(`receive ${i}`, { timeout: '0ms' });
+        await job.step(`step ${i}`, () => assert.equal(job.attempt, 2));
+      } catch (error) {
+        effects.push(error);
+      }
+    try {
+      await job.sleep('last', '0ms');
+    } finally {
+      effects.push(signals.filter(({ aborted }) => aborted).length);
+    }
+  });
+  assert.deepEqual(effects, [7]);
+});
+
+test('the run of a sleeping job can be collected', async (t) => {
+  const { kv, queue } = await setUp(t);
+  const states: WeakRef<object>[] = [];
+  queue.work(
+    async (_, job) => {
+      const state = { signal: job.signal };
+      states.push(new WeakRef(state));
+      await job.transaction('a', () => undefined);
+      await job.sleep('nap', '1d');
+      return state;
+    },
+    { timeout: '1h' },
+  );
+  for (let i = 0; i < 20; i++) await queue.send('');
+  await kv.untilIdle();
+  setFlagsFromString('--expose-gc');
+  (runInNewContext('gc') as () => void)();
+  assert.deepEqual([states.length, states.filter((state) => state.deref() !== undefined).length], [20, 0]);
+});
+
+test('a final failure stays final if the handler wraps it, and keeps its name and code on a replay', async (t) => {
+  const { run, effects } = await setUp(t);
+  const decline = (): never => {
+    effects.push('called');
+    throw Object.assign(new PermanentError('declined'), { name: 'CardError', code: 'card_declined' });
+  };
+  const dead = await run(async (job) => {
+    await job.step('first', decline).catch((error: StepError) => effects.push([error instanceof StepError, error.name, error.code]));
+    await job.sleep('nap', '0ms');
+    await job.step('second', decline).catch(() => Promise.reject(new Error('unpaid')));
+  });
+  const caught = [true, 'CardError', 'card_declined'];
+  assert.deepEqual([effects, dead?.error?.message], [['called', caught, caught, 'called'], 'unpaid']);
+});
+
+test('a stored step replays whatever its arguments are now', async (t) => {
+  const { run } = await setUp(t);
+  let runs = 0;
+  const outcome = await run(async (job) => {
+    const now = ++runs;
+    await job.step('a', now > 1 ? (undefined as never) : () => 1, { attempts: 2 - now });
+    await job.sleep('b', `${1 - now}ms`);
+    await job.receive('c', { timeout: `${2 - now}ms` });
+    await job.waitFor('d', now > 3 ? [] : 'x', { timeout: `${3 - now}ms` });
+  });
+  assert.deepEqual([outcome, runs], [undefined, 4]);
+});
+
+test('a result that is not plain JSON is the same in every run', async (t) => {
+  const { run, effects } = await setUp(t);
+  class Payment {
+    readonly id = 'p1';
+    readonly #cents = 5;
+    get cents(): number {
+      return this.#cents;
+    }
+    refund(): void {}
+  }
+  const cycle: Record<string, unknown> = { 2: NaN, 1: -Infinity, ['__proto__']: [undefined] };
+  cycle['self'] = new Map<unknown, unknown>([[cycle, new Set([cycle, 1n])]]);
+  const failure = Object.assign(new Error('no', { cause: 'why' }), { code: 7 });
+  const faithful = [[undefined, undefined], cycle, { at: new Date(5), bytes: Uint8Array.of(0, 255) }, { reason: failure }];
+  await run(async (job) => {
+    const results: unknown[] = [];
+    for (const [i, value] of [...faithful, new Payment()].entries())
+      results.push(await (i % 2 === 0 ? job.step(`${i}`, (): unknown => value) : job.transaction(`${i}`, (): unknown => value)));
+    effects.push(results);
+    await job.sleep('nap', '0ms');
+  });
+  const expected = [...faithful, { id: 'p1', cents: 5 }];
+  assert.deepEqual(effects, [expected, expected]);
+});
+
+test('a worker leaves a job whose later step it lacks to one that has it, also after a failure that only that one catches', async (t) => {
+  const { kv, queue, effects, warnings } = await setUp(t);
+  const former = (value: string, job: StepJob) => job.step('a', () => (value === 'fails' ? Promise.reject(new PermanentError('no')) : 1));
+  const later = async (value: string, job: StepJob): Promise<void> => {
+    await former(value, job).catch(() => undefined);
+    await job.sleep('added', '1d');
+    effects.push(value);
+  };
+  const ids = ['fails', 'works'];
+  {
+    await using _worker = queue.work(later);
+    for (const id of ids) await queue.send(id, { id });
+    await kv.untilIdle();
+  }
+  queue.work(former, { onDead: () => void effects.push('dead') });
+  for (const id of ids) await queue.runNow(id);
+  while (warnings.length < 2 || (await queue.counts()).running > 0) await kv.clock.advance('100ms');
+  for (const warning of warnings) assert.match(warning, /^unknown-step: .* stored the step "added"/);
+  queue.work(later);
+  await kv.untilIdle();
+  assert.deepEqual([effects.toSorted(), warnings.length], [ids, 2]);
+});
+
+test('a finished job keeps its ID for a day, unless that was generated for it', async (t) => {
+  const { kv, queue, effects } = await setUp(t);
+  queue.work((value) => void effects.push(value));
+  const generated = await queue.send('generated');
+  await queue.send('grouped', { group: 'g' });
+  await kv.untilIdle();
+  assert.equal(await kv.count({ prefix: 'q/' }), 0);
+  for (const [i, elapsed] of (['23h', '2h', '0s'] as const).entries()) {
+    await queue.send(`${i}`, { id: generated });
+    assert.equal(await kv.queue('q', text, { steps: true, results: json() }).wait(generated), undefined);
+    await kv.clock.advance(elapsed);
+  }
+  assert.deepEqual(effects.slice(2), ['0', '2']);
+});
+
+for (const steps of [false, true])
+  test(`each way to send rejects the ID of a dead job ${steps ? 'with' : 'without'} steps`, async (t) => {
+    const { kv } = await setUp(t);
+    const plain = kv.queue('q', text);
+    const queue = steps ? kv.queue('q', text, STEPS) : plain;
+    queue.work((value) => (value === 'dies' ? Promise.reject(new PermanentError('no')) : undefined));
+    await queue.wait(await queue.send('dies', { id: 'job' }));
+    const inTransaction = (others: number) =>
+      kv.transaction(async (tx) => {
+        for (let i = 0; i < others; i++) tx.send(queue, '', { id: `${i}` });
+        tx.send(queue, '', { id: 'job' });
+      });
+    const sends = [() => plain.send('', { id: 'job' }), () => queue.send('', { id: 'job', group: 'g' })];
+    for (const send of [...sends, () => inTransaction(1), () => inTransaction(100)])
+      await assert.rejects(send(), { code: 'conflict', message: /job job of queue q is dead.*retry.*cancel/ });
+    assert.deepEqual([await queue.get('0'), (await plain.list('dead').toArray()).length], [undefined, 1]);
+    const { dead } = plain;
+    if (steps)
+      for (const read of [() => dead.count(), () => dead.get('job'), () => dead.list().toArray(), () => dead.keys().page()])
+        await assert.rejects(read(), /pass steps: true/);
+    await queue.cancel('job');
+    await inTransaction(100);
+    assert.equal(await dead.count(), 0);
+  });
+
+test('the job of a group keeps trying by default, with a capped backoff', async (t) => {
+  const { kv, effects, warnings } = await setUp(t);
+  const queue = kv.queue('plain', text);
+  queue.work((value, job) => void effects.push(value === 'paid' && job.attempt < 8 ? assert.fail('down') : value));
+  for (const value of ['paid', 'closed']) await queue.send(value, { id: value, group: 'ada' });
+  for (await kv.untilIdle(); effects.length === 0; await kv.untilIdle()) {
+    const { due, error } = (await queue.get('paid')) ?? assert.fail();
+    assert.deepEqual([error?.message, Number(due) - kv.clock.now() <= 60_001], ['down', true]);
+    await queue.runNow('paid');
+  }
+  assert.deepEqual(effects, ['paid', 'closed']);
+  assert.match(warnings.at(-1) ?? '', /failed, attempt 7, and holds up its group: down/);
+});
+
+test("a step's attempts, backoff and timeout replace those of the worker", async (t) => {
+  const { run, effects, kv } = await setUp(t);
+  const backoff = (attempt: number) => (effects.push(`backoff ${attempt}`), '0ms' as const);
+  const outcome = await run(
+    async (job) => {
+      const fail = (): never => assert.fail(`${effects.push(`${job.attempt} ${job.isLastAttempt}`)}`);
+      await job.step('more', fail, { attempts: 3, backoff }).catch(() => undefined);
+      await job.transaction('fewer', fail, { attempts: 1 }).catch(() => undefined);
+      const hang = (): Promise<never> => (effects.push('hangs'), forever);
+      const code = await job.step('slow', hang, { timeout: '10ms' }).catch((error: StepError) => error.code);
+      await job.step('after', async () => void (await kv.set('code', `${code}`, { holding: job })));
+    },
+    { attempts: 2 },
+  );
+  assert.deepEqual(effects, ['1 false', 'backoff 1', '2 false', 'backoff 2', '3 true', '1 true', 'hangs', 'hangs']);
+  assert.deepEqual([outcome, await kv.get('code')], [undefined, 'lost']);
+});
+
+for (const [ofWorker, ofStep] of [
+  [1, 3],
+  [5, 1],
+  [2, undefined],
+] as const)
+  test(`crashes use up the attempts of a step: ${ofStep}, with ${ofWorker} for the worker`, async (t) => {
+    const { kv, run, effects } = await setUp(t);
+    const loseClaim = async ({ attempt, signal }: StepJob): Promise<void> => {
+      effects.push(attempt);
+      const lost = once(signal, 'abort');
+      await kv.delete('q/busy/job');
+      await lost;
+    };
+    const dead = await run((job) => job.step('a', () => loseClaim(job), { attempts: ofStep }), { attempts: ofWorker });
+    assert.deepEqual(effects, [1, 2, 3].slice(0, ofStep ?? ofWorker));
+    assert.match(dead?.error?.message ?? '', new RegExp(`^no attempts are left after attempt ${effects.length}`));
+  });
+
+test('a step with one attempt runs although the code before it has failed', async (t) => {
+  const { run, effects } = await setUp(t);
+  await run((job) => (job.attempt < 3 ? assert.fail() : job.step('once', () => void effects.push('ran'), { attempts: 1 })));
+  assert.deepEqual(effects, ['ran']);
+});
+
+test('a wait takes the oldest of its messages, each only once, in each round of a loop', async (t) => {
+  const { kv, effects } = await setUp(t);
+  const queue = kv.queue('q', text, { steps: true, messages: { paid: json<number>(), cancelled: text } });
+  queue.work(async (_, job) => {
+    for (let round = 0; ; round++) {
+      const message = await job.waitFor(`round ${round}`, ['cancelled', 'paid'], { timeout: '30d' });
+      await job.step(`note ${round}`, () => void effects.push(message?.name === 'paid' ? message.value + 0 : message?.value));
+      if (message?.name === 'cancelled') return;
+    }
+  });
+  await queue.send('', { id: 'job' });
+  const pay = (cents: number, messageId?: string): Promise<boolean> => queue.notify('job', 'paid', cents, { messageId });
+  assert.deepEqual([await pay(5, 'jan'), await pay(5, 'jan'), await pay(6, 'jan'), await pay(5, 'feb')], [true, true, false, true]);
+  await kv.untilIdle();
+  const { steps, waitingFor } = (await queue.get('job')) ?? assert.fail();
+  assert.deepEqual([steps?.[0]?.result, waitingFor?.messages], [{ name: 'paid', value: 5 }, ['cancelled', 'paid']]);
+  await queue.runNow('job');
+  await kv.untilIdle();
+  assert.deepEqual([await pay(5, 'jan'), await pay(7)], [true, true]);
+  await kv.untilIdle();
+  await assert.rejects(pay(7), { code: 'conflict', message: /pass a messageId/ });
+  await assert.rejects(pay(7, 1 as never), /messageId: expected a string/);
+  await queue.pause();
+  await kv.transaction((tx) => tx.notify(queue, 'job', 'paid', 7, { messageId: 'may' }));
+  await queue.notify('job', 'cancelled', 'moved');
+  await queue.resume();
+  await kv.untilIdle();
+  assert.deepEqual(effects, [5, 5, undefined, 7, 7, 'moved']);
+});
+
+test('untilIdle follows jobs across queues, passes over those that cannot start, and names one that never ends', async () => {
+  await using cluster = await memoryCluster(1);
+  const [one, other] = [cluster.connect(), cluster.connect()];
+  const queueOf = (kv: typeof one, name: string) => kv.queue(name, json<number>());
+  let last = 0;
+  queueOf(one, 'a').work((n) => queueOf(one, 'b').send((last = n)));
+  queueOf(other, 'b').work((n) => n < 5 && queueOf(other, 'a').send(n + 1));
+  const hanging = Promise.withResolvers<void>();
+  for (const name of ['paused', 'hangs']) queueOf(one, name).work(() => hanging.promise);
+  one.queue('sleeps', text, STEPS).work((_, job) => job.sleep('nap', '1d'));
+  await queueOf(one, 'paused').pause();
+  for (const name of ['paused', 'unserved', 'a']) await queueOf(one, name).send(0);
+  for (let i = 0; i < 2; i++) await one.queue('sleeps', text, STEPS).send('', { group: 'g' });
+  await queueOf(one, 'hangs').send(0, { delay: '1h' });
+  await cluster.untilIdle();
+  assert.equal(last, 5);
+  await queueOf(one, 'hangs').send(0, { id: 'job' });
+  await assert.rejects(cluster.untilIdle({ timeout: '20ms' }), /job job of queue hangs is still due or running/);
+  await assert.rejects(cluster.untilIdle({ timout: '1s' } as never), /unknown option timout/);
+  hanging.resolve();
+});
