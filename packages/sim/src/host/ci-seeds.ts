@@ -50,6 +50,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   'job-groups': [78],
   'job-failures': [88],
   'job-steps': [1, 98],
+  'job-programs': [99],
   repair: [3],
   'periodic-sync': [1, 2, 3, 4, 10],
   'exactly-once': [36],

@@ -13,9 +13,17 @@ export const stepMutations: readonly Mutation[] = [
   {
     name: 'steps: a timeout ignores a message that has just come',
     file: 'kv/dist/queue/job-trail.js',
-    find: ', isAbsent(key)]',
+    find: ', ...absent.map((key) => isAbsent(key))]',
     replace: ']',
     scenario: 'job-steps',
     ciSeed: 1,
+  },
+  {
+    name: 'steps: a stalled worker starts a step after the deadline of its lease',
+    file: 'kv/dist/queue/steps.js',
+    find: 'isLeaseOverdue(lease)',
+    replace: 'false',
+    scenario: 'job-programs',
+    ciSeed: 99,
   },
 ];

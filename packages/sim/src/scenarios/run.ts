@@ -13,6 +13,7 @@
 // - job-groups.ts: the jobs of a group run one at a time and in order, together with the queue's other features.
 // - job-failures.ts: a worker that lives reports each failure that it has stored, once.
 // - job-steps.ts: each transactional step is applied once and in order, and no job replays the steps of another.
+// - job-programs.ts: a generated handler with steps has the effects that it has without a queue.
 // - registrations.ts: a registered key exists exactly while its process runs, and never replaces a successor's.
 // - stress.ts: the cluster stays available through silent connections, slow disks, stalls and large requests.
 // - backup.ts: a restore reproduces a state that the cluster really had, or is rejected.
@@ -55,6 +56,7 @@ import { periodicSyncScenario } from './periodic-sync.ts';
 import { recordsScenario } from './records.ts';
 import { jobFailuresScenario } from './job-failures.ts';
 import { jobGroupsScenario } from './job-groups.ts';
+import { jobProgramsScenario } from './job-programs.ts';
 import { jobStepsScenario } from './job-steps.ts';
 import { registrationsScenario } from './registrations.ts';
 import { repairScenario } from './repair.ts';
@@ -75,6 +77,7 @@ export type ScenarioName =
   | 'job-groups'
   | 'job-failures'
   | 'job-steps'
+  | 'job-programs'
   | 'repair'
   | 'periodic-sync'
   | 'exactly-once'
@@ -115,6 +118,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   'job-groups': jobGroupsScenario,
   'job-failures': jobFailuresScenario,
   'job-steps': jobStepsScenario,
+  'job-programs': jobProgramsScenario,
   repair: repairScenario,
   'periodic-sync': periodicSyncScenario,
   'exactly-once': exactlyOnceScenario,
@@ -197,6 +201,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 100 === 78) return 'job-groups';
   if (seed % 100 === 88) return 'job-failures';
   if (seed % 100 === 98) return 'job-steps';
+  if (seed % 100 === 99) return 'job-programs';
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 54) return 'periodic-sync';
   if (seed % 50 === 24) return 'backup-closes';
