@@ -24,6 +24,7 @@ const [fleetPort, settingsPort] = await freePorts(2);
 const invoices = start('invoices.mjs');
 const queue = start('mail-queue.mjs');
 const accounts = start('account-events.mjs');
+const subscription = start('subscription.mjs');
 const fleet = start('fleet-job.mjs', fleetPort);
 const settings = start('live-settings.mjs', settingsPort);
 const tracker = start('issue-tracker.mjs');
@@ -60,6 +61,16 @@ test('work queue: every mail is sent, including one whose first attempt fails', 
   ]);
   assert.match(queue.output, /^order-2: this attempt fails on purpose/m);
   assert.match(queue.stderr, /attempt 1 of 5: the mail server is busy/);
+});
+
+test('subscription: each payment is booked once, and a failed step has a fallback', async () => {
+  assert.deepEqual([await subscription.exited, subscription.stderr], [{ code: 0, signal: null }, '']);
+  assert.deepEqual(subscription.output.trim().split('\n'), [
+    'month 1: emailed the receipt',
+    'month 2: the mailbox is full, so the receipt goes by post',
+    'month 3: cancelled (moving abroad)',
+    'ada has paid 1800 cents',
+  ]);
 });
 
 test('issue tracker: it rejects a duplicate, lists by each index, and follows the changes after a page', async () => {
