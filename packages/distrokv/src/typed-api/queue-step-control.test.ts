@@ -22,7 +22,7 @@ async function setUp(t: TestContext) {
     warnings,
     effects: [] as unknown[],
     /** Runs the job `job` until it is done or dead. */
-    async run(handler: (job: StepJob) => unknown, options: WorkOptions<string> = {}) {
+    run: async (handler: (job: StepJob) => unknown, options: WorkOptions<string> = {}) => {
       await using _worker = queue.work((_, job) => handler(job), { backoff: () => '0ms', ...options });
       return await queue.wait(await queue.send('', { id: 'job' }));
     },
@@ -144,7 +144,7 @@ test('a worker leaves a job whose later step it lacks to one that has it, also a
   for (const warning of warnings) assert.match(warning, /^unknown-step: .* stored the step "added"/);
   queue.work(later);
   await kv.untilIdle();
-  assert.deepEqual([effects.toSorted(), warnings.length], [ids, 2]);
+  assert.deepEqual([effects.map(String).sort(), warnings.length], [ids, 2]);
 });
 
 test('a finished job keeps its ID for a day, unless that was generated for it', async (t) => {
@@ -211,7 +211,7 @@ test("a step's attempts, backoff and timeout replace those of the worker", async
       await job.transaction('fewer', fail, { attempts: 1 }).catch(() => undefined);
       const hang = (): Promise<never> => (effects.push('hangs'), forever);
       const code = await job.step('slow', hang, { timeout: '10ms' }).catch((error: StepError) => error.code);
-      await job.step('after', async () => void (await kv.set('code', `${code}`, { holding: job })));
+      await job.step('after', () => kv.set('code', `${code}`, { holding: job }));
     },
     { attempts: 2 },
   );
