@@ -96,7 +96,7 @@ test('fleet job: exactly one process sends the report, and the others skip it', 
 
 test("account events: each account's events are applied in order, although one fails once", async () => {
   assert.deepEqual(await accounts.exited, { code: 0, signal: null });
-  assert.match(accounts.stderr, /failed, attempt 1 of 5: the bank is busy/);
+  assert.match(accounts.stderr, /failed, attempt 1, and holds up its group: the bank is busy/);
   assert.match(accounts.output, /ada: deposited 100, and has 100\n.*ada: withdrew 70, and has 30\n/s);
   assert.match(accounts.output, /bob: deposited 20, and has 20\n.*bob: withdrew 5, and has 15\n/s);
 });

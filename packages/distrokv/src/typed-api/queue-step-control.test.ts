@@ -8,7 +8,6 @@ import { runInNewContext } from 'node:vm';
 import { PermanentError, StepError, type StepJob, type WorkOptions, json, text } from '@distrokv/kv';
 import { memoryCluster, memoryStore } from '../testing/index.ts';
 
-const forever = new Promise<never>(() => undefined);
 const STEPS = { steps: true } as const;
 
 async function setUp(t: TestContext) {
@@ -203,13 +202,16 @@ test('the job of a group keeps trying by default, with a capped backoff', async 
 
 test("a step's attempts, backoff and timeout replace those of the worker", async (t) => {
   const { run, effects, kv } = await setUp(t);
-  const backoff = (attempt: number) => (effects.push(`backoff ${attempt}`), '0ms' as const);
+  const backoff = (attempt: number): '0ms' => {
+    effects.push(`backoff ${attempt}`);
+    return '0ms';
+  };
   const outcome = await run(
     async (job) => {
       const fail = (): never => assert.fail(`${effects.push(`${job.attempt} ${job.isLastAttempt}`)}`);
       await job.step('more', fail, { attempts: 3, backoff }).catch(() => undefined);
       await job.transaction('fewer', fail, { attempts: 1 }).catch(() => undefined);
-      const hang = (): Promise<never> => (effects.push('hangs'), forever);
+      const hang = (): Promise<never> => new Promise(() => effects.push('hangs'));
       const code = await job.step('slow', hang, { timeout: '10ms' }).catch((error: StepError) => error.code);
       await job.step('after', () => kv.set('code', `${code}`, { holding: job }));
     },

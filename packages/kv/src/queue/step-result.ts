@@ -7,7 +7,7 @@ import { hex } from '@distrokv/base';
 import type { StepRecord } from '@distrokv/queue-store';
 import { isError } from '../codecs/error-fields.ts';
 import { MAX_DEPTH, tagOf } from '../codecs/strict/plain-data.ts';
-import { isDate } from '../date.ts';
+import { dateAt, isDate } from '../date.ts';
 import { MAX_TRAIL_BYTES } from './trail-limits.ts';
 
 type StoredResult = Pick<StepRecord, 'result' | 'types'>;
@@ -42,7 +42,7 @@ function nearestJson(part: unknown): readonly [json: unknown, type?: string] {
   if (typeof part === 'number') return Number.isFinite(part) ? [part] : [String(part), 'number'];
   if (typeof part === 'bigint') return [String(part), 'bigint'];
   if (typeof part !== 'object') return [null, 'undefined'];
-  if (isDate(part)) return [Number.isNaN(part.getTime()) ? '' : part.toISOString(), 'Date'];
+  if (isDate(part)) return [String(part.getTime()), 'Date'];
   const tag = tagOf(part);
   if (tag === 'Uint8Array') return [hex(part as Uint8Array), tag];
   if (tag === 'Map') return [[...(part as Map<unknown, unknown>)].flat(), tag];
@@ -96,7 +96,7 @@ const CONSTRUCTORS: Readonly<Record<string, (text: string) => unknown>> = {
   undefined: () => undefined,
   number: Number,
   bigint: BigInt,
-  Date: (text) => new Date(text),
+  Date: (text) => dateAt(Number(text)),
   Uint8Array: (text) => Uint8Array.fromHex(text),
   Map: () => new Map(),
   Set: () => new Set(),

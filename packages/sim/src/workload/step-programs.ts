@@ -3,7 +3,7 @@
 // Everything that a step returns or throws is mixed into a state, on which the later branches and effects depend. So a replay that
 // differs in any way from the first run shows in the effects.
 import { type Random, crc32Pure, utf8 } from '@distrokv/base';
-import { PermanentError, StepError, type StepJob } from '@distrokv/kv';
+import { PermanentError, StepError, type StepJob, type Transaction } from '@distrokv/kv';
 import { pick, range } from '../random-choice.ts';
 
 /** A `flaky` step fails in its first attempt. One that is `down` fails in each, and one that `hangs` exceeds its timeout in each. */
@@ -150,9 +150,11 @@ export function machineOf(job: StepJob, { effects, stored, logKey, work, onFault
         effects.started.add(effect);
         return perform();
       };
-      const result = await (kind === 'step'
-        ? job.step(name, step, options)
-        : job.transaction(name, async (tx) => (tx.set(logKey, `${(await tx.get(logKey)) ?? ''}${effect} `), perform()), options));
+      const transaction = async (tx: Transaction<string>): Promise<unknown[]> => {
+        tx.set(logKey, `${(await tx.get(logKey)) ?? ''}${effect} `);
+        return perform();
+      };
+      const result = await (kind === 'step' ? job.step(name, step, options) : job.transaction(name, transaction, options));
       stored.add(name);
       return result;
     },
