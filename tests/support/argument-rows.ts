@@ -151,6 +151,7 @@ async function typedRows(stack: AsyncDisposableStack, kv: distrokv.Store, endpoi
     ...on('Index', table.by.value, { find: ['a', {}], list: [{}], count: [{}], clear: [{ gte: 'x' }, {}] }),
     ...within('TransactionIndex', (use) => table.transaction(async (tx) => use(tx.by.value)), { find: ['a'], list: [{}] }),
     ...on('testing ', testing, { memoryStore: [{}], memoryCluster: [1] }),
+    ...on('testing MemoryStore', memory, { untilIdle: [{}] }),
     ...on('testing TestClock', memory.clock, { advance: ['1ms'] }),
   };
 }
