@@ -7,8 +7,8 @@ export const stepMutations: readonly Mutation[] = [
     file: 'kv/dist/queue/steps.js',
     find: '{ holding: this.#trail.claim }',
     replace: '{}',
-    scenario: 'job-steps',
-    ciSeed: 98,
+    scenario: 'job-programs',
+    ciSeed: 99,
   },
   {
     name: 'steps: a timeout ignores a message that has just come',
