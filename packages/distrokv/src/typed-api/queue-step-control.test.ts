@@ -239,6 +239,21 @@ for (const [ofWorker, ofStep] of [
     assert.match(dead?.error?.message ?? '', new RegExp(`^no attempts are left after attempt ${effects.length}`));
   });
 
+test('a worker starts no step after a stall that has outlasted its lease, although no timer has fired yet', async (t) => {
+  const { kv, run, effects } = await setUp(t);
+  const clock = kv.clock as unknown as { monotonicMs(): number };
+  let runs = 0;
+  await run(async (job) => {
+    if (++runs === 1) {
+      const laterMs = clock.monotonicMs() + 60_000;
+      const stall = t.mock.method(clock, 'monotonicMs', () => laterMs);
+      job.signal.addEventListener('abort', () => stall.mock.restore());
+    }
+    await job.step('ship', () => void effects.push(runs));
+  });
+  assert.deepEqual(effects, [2]);
+});
+
 test('a step with one attempt runs although the code before it has failed', async (t) => {
   const { run, effects } = await setUp(t);
   await run((job) => (job.attempt < 3 ? assert.fail() : job.step('once', () => void effects.push('ran'), { attempts: 1 })));

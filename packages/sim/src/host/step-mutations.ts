@@ -16,14 +16,6 @@ export const stepMutations: readonly Mutation[] = [
     find: ', ...absent.map((key) => isAbsent(key))]',
     replace: ']',
     scenario: 'job-steps',
-    ciSeed: 1,
-  },
-  {
-    name: 'steps: a stalled worker starts a step after the deadline of its lease',
-    file: 'kv/dist/queue/steps.js',
-    find: 'isLeaseOverdue(lease)',
-    replace: 'false',
-    scenario: 'job-programs',
-    ciSeed: 99,
+    ciSeed: 98,
   },
 ];

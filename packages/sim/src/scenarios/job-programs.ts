@@ -7,6 +7,7 @@ import { Violation } from '../violation.ts';
 import {
   type Block,
   type Effects,
+  type JobHost,
   MESSAGES,
   drawBlock,
   expectedEffects,
@@ -54,14 +55,18 @@ class Programs {
     const { random } = world;
     for (const round of range(ROUNDS)) {
       const crashed = this.#startWorker(pick(random, ['former', 'later']));
-      const stalled = this.#startWorker(pick(random, ['former', 'later']));
+      // Few random moments are those at which a stall is dangerous: inside a transaction, and while a step is being stored.
+      const isDue = Promise.withResolvers<void>();
+      const stalled = this.#startWorker(pick(random, ['former', 'later']), (moment) => {
+        if (moment === (round % 2 === 0 ? 'transaction' : 'step')) isDue.resolve();
+      });
       const others = [this.#startWorker('former'), this.#startWorker('later')];
       const sending = Promise.all(range(JOBS_PER_ROUND).map((i) => this.#send(`${round}-${i}`)));
-      await world.sleep(50 + 200 * random.float());
+      await Promise.race([isDue.promise.then(() => world.sleep(0.5)), world.sleep(1000)]);
       stalled.gate.pause();
       await world.sleep(200 * random.float());
       crashed.gate.kill();
-      await world.sleep(3 * TTL_MS * random.float());
+      await world.sleep(TTL_MS * (1.5 + 2 * random.float()));
       stalled.gate.resume();
       await sending;
       await this.#drain();
@@ -72,14 +77,14 @@ class Programs {
     await this.#operator.kv.close();
   }
 
-  #startWorker(release: Release): ApplicationProcess {
+  #startWorker(release: Release, onMoment: JobHost['onMoment'] = () => undefined): ApplicationProcess {
     const process = startProcess(this.#world);
     const work = (): Promise<void> => process.timers.sleep(20 * this.#world.random.float());
     queueOf(process).work(
       (id, job) => {
         const program = this.#programs.get(id) as Program;
         const onFault = (fault: string): void => void this.#faults.push(`job ${id} ${fault}`);
-        return interpret(program[release], machineOf(job, { ...program, logKey: `log/${id}`, work, onFault }));
+        return interpret(program[release], machineOf(job, { ...program, logKey: `log/${id}`, work, onMoment, onFault }));
       },
       {
         concurrency: 8,

@@ -133,15 +133,19 @@ export interface JobHost {
   /** The key to which transactions append their effects. */
   readonly logKey: string;
   readonly work: () => Promise<void>;
+  /** Called when a transaction that will succeed has read, and when the function of such a step ends. */
+  readonly onMoment: (moment: 'step' | 'transaction') => void;
   readonly onFault: (fault: string) => void;
 }
 
-export function machineOf(job: StepJob, { effects, stored, logKey, work, onFault }: JobHost): Machine {
+export function machineOf(job: StepJob, { effects, stored, logKey, work, onMoment, onFault }: JobHost): Machine {
   return {
     async step(kind, name, effect, behavior) {
       const perform = async (): Promise<unknown[]> => {
+        if (kind === 'transaction' && behavior === 'works') onMoment(kind);
         await (behavior === 'hangs' ? new Promise(() => undefined) : work());
         if (behavior !== 'works' && (behavior !== 'flaky' || job.attempt === 1)) throw errorOf(behavior);
+        if (kind === 'step') onMoment(kind);
         return resultOf(effect);
       };
       const options = { down: { attempts: 2 }, hangs: { attempts: 2, timeout: '200ms' as const } }[behavior as string];
