@@ -282,12 +282,12 @@ test('each of many blocked groups can be found, and "Run now" ends only the wait
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
   await using cluster = await TestCluster.start(1);
   await using kv = await connect(cluster.endpoints);
-  const orders = kv.queue('orders', text, { steps: true });
+  const orders = kv.queue('orders', text, { steps: true, messages: { payment: text, refusal: text } });
   for (let i = 0; i < 30; i++) await orders.send('order', { group: `shop/${i}`, id: `first-${i}` });
   await Promise.all(Array.from({ length: 25 }, () => orders.send('order', { group: 'shop/2' })));
   await using _worker = orders.work(async (_, job) => {
     await job.sleep('cool off', '1h');
-    await job.receive('payment', { timeout: '1d' });
+    await job.waitFor('answer', ['payment', 'refusal'], { timeout: '1d' });
   });
   await waitUntil('all groups are blocked', async () => (await orders.counts()).delayed === 30);
 
@@ -308,10 +308,10 @@ test('each of many blocked groups can be found, and "Run now" ends only the wait
   await press(page, 'Run now', found);
   await page.waitForText(/Run job first-2 now\?\s+It skips its sleep "cool off"/);
   await orders.runNow('first-2');
-  await page.waitForText(/Waits for the message "payment"/);
+  await page.waitForText(/Waits for the message "payment" or "refusal"/);
   await press(page, 'Run the job now');
   await page.waitForText(/Job first-2 has moved on meanwhile\. Nothing was changed\./);
-  assert.equal((await orders.get('first-2'))?.waitingFor?.name, 'payment');
+  assert.equal((await orders.get('first-2'))?.waitingFor?.name, 'answer');
 });
 
 test('a name that has only an empty key `paused` is resumed only after a question', { timeout: HANG_MS }, async (t) => {

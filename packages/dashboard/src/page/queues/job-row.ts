@@ -105,12 +105,18 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
   );
 }
 
+/** A `receive` has the name of its message, and a `waitFor` lists its messages. */
+function awaitedMessages({ name, messages = [name] }: StoredStep): string {
+  return messages.map((message) => `"${displayString(message)}"`).join(' or ');
+}
+
 function runNowQuestion({ id, dueMs = 0 }: JobReport, waitingFor: StoredStep | undefined): Question {
   const [job, step] = [`job ${displayString(id)}`, displayString(waitingFor?.name ?? '')];
+  const lateFate = waitingFor?.messages === undefined ? 'refused' : 'left to a later wait';
   if (waitingFor?.kind === 'receive')
     return {
-      title: `Run ${job} without its message "${step}"?`,
-      detail: 'The wait times out now, and the message is refused if it comes later. This cannot be undone.',
+      title: `Run ${job} without its message ${awaitedMessages(waitingFor)}?`,
+      detail: `The wait times out now, and the message is ${lateFate} if it comes later. This cannot be undone.`,
       agree: 'Time out the wait',
     };
   const skipped = waitingFor === undefined ? 'its delay' : `its sleep "${step}"`;
@@ -137,7 +143,9 @@ function factsOf({ state, group, priority, attempts, dueMs = 0, failure, token }
   const due = `Due since ${timeText(dueMs)} (${measureText(formatDuration(Math.max(0, Date.now() - dueMs)))})`;
   const next = token !== undefined && failure === undefined ? 'Continues at' : 'Next attempt at';
   const wait =
-    waitingFor && `${waitingFor.kind === 'receive' ? 'Waits for the message' : 'Sleeps in'} "${displayString(waitingFor.name)}" until`;
+    waitingFor?.kind === 'receive'
+      ? `Waits for the message ${awaitedMessages(waitingFor)} until`
+      : waitingFor && `Sleeps in "${displayString(waitingFor.name)}" until`;
   const facts = {
     waiting: [made, due],
     delayed: [made, `${wait ?? next} ${timeText(dueMs)}`],
