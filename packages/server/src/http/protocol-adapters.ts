@@ -61,18 +61,10 @@ export function fromHttp1Request(incoming: IncomingMessage, signal: AbortSignal)
     peer: socket.remoteAddress,
     isSecure: socket.encrypted,
     signal,
-    abortOnHalfClose: () => endWithInput(socket, signal),
+    abortOnHalfClose: () => socket.endWithInput(signal),
     body: (maxBytes) => bodyOf(incoming, maxBytes),
     chunks: () => chunksOf(incoming),
   };
-}
-
-/** Closes the whole connection, because the requests that are pipelined behind an abandoned wait must not run. */
-function endWithInput(socket: SocketStream, responseClosed: AbortSignal): void {
-  const end = (): void => void socket.end();
-  if (socket.readableEnded) end();
-  socket.once('end', end);
-  responseClosed.addEventListener('abort', () => socket.off('end', end));
 }
 
 /** Any unread part of the body is discarded, because destroying the request would also cut off the response. */

@@ -5,6 +5,7 @@ import { fromUtf8, utf8 } from '@distrokv/base';
 import { createMemoryEnv, silentLogger } from '@distrokv/env';
 import type { LocalServer } from '@distrokv/grpc';
 import { Gateway } from './gateway/gateway.ts';
+import { canLastIndefinitely, routes } from './gateway/routes.ts';
 import { HttpServer } from './http-server.ts';
 import { text } from '../common/http-responses.ts';
 
@@ -106,13 +107,22 @@ test('a client that has closed its sending side gets all its responses', async (
 });
 
 test('a wait ends when its client closes its sending side, and the requests behind it do not run', async () => {
-  for (const before of [[], ['/slow']]) {
+  const cases = [[], ['/slow']].flatMap((before) =>
+    ['', 'Connection: Upgrade\r\nUpgrade: h2c\r\n'].map((headers) => ({ before, headers })),
+  );
+  for (const { before, headers } of cases) {
     await using client = await connect();
-    for (const path of [...before, '/lock', '/put']) await client.get(path, 0);
+    for (const path of [...before, '/lock']) await client.get(path, 0);
+    await client.get('/put', 0, headers);
     client.socket.end();
     await client.time.advance(5000);
     client.unlock();
     await client.time.advance(5000);
     assert.deepEqual([client.isOpen, client.served], [false, [...before, '/lock']]);
   }
+});
+
+test('only the calls that wait for other clients end with the input', () => {
+  const waits = [...routes].filter(([, method]) => canLastIndefinitely(method)).map(([route]) => route);
+  assert.deepEqual(waits.sort(), ['/v3/election/campaign', '/v3/election/observe', '/v3/lock/lock', '/v3/watch']);
 });

@@ -18,6 +18,9 @@ export class SocketStream extends Duplex implements SocketEvents {
   #onDrain: (() => void) | undefined;
   #closed = false;
   #queuedRequests = 0;
+  #hasInputEnded = false;
+  /** While it is not aborted, a request is waiting whose client must not close its side. */
+  #waiting: AbortSignal | undefined;
 
   /** Takes ownership of the socket. `received` holds the bytes that were already read from it. */
   constructor(socket: Socket, received: Uint8Array, timers: Timers) {
@@ -54,6 +57,15 @@ export class SocketStream extends Duplex implements SocketEvents {
     if (this.#queuedRequests-- === MAX_QUEUED_REQUESTS) this.#socket.resume();
   }
 
+  /**
+   * Ends the connection if the client closes its side before `responseClosed` aborts. The requests that are pipelined behind an
+   * abandoned wait then do not run either. The stream's 'end' event would not do, because unread input delays it.
+   */
+  endWithInput(responseClosed: AbortSignal): void {
+    this.#waiting = responseClosed;
+    if (this.#hasInputEnded) this.end();
+  }
+
   onData(bytes: Uint8Array): void {
     if (!this.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))) this.#socket.pause();
   }
@@ -65,7 +77,9 @@ export class SocketStream extends Duplex implements SocketEvents {
   }
 
   onEnd(): void {
+    this.#hasInputEnded = true;
     this.push(null);
+    if (this.#waiting?.aborted === false) this.end();
   }
 
   onClose(error: Error | undefined): void {

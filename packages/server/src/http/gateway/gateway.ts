@@ -18,7 +18,7 @@ import { JsonToWire } from './json-to-wire.ts';
 import { checkValueCount, skipSpace } from './json-syntax.ts';
 import { metadataOf, userAgentOf } from './metadata.ts';
 import { splitRequests } from './request-splitter.ts';
-import { longCalls, routes } from './routes.ts';
+import { canLastIndefinitely, routes } from './routes.ts';
 import { type MessageSchema, type MethodSchema, methodSchema } from './schema.ts';
 import { type GatewayCaller, StreamCall } from './stream-call.ts';
 import { WireBuffer } from './wire-buffer.ts';
@@ -151,7 +151,7 @@ export class Gateway {
   async #serve(method: string, request: HttpRequest): Promise<HttpResponse> {
     const caller = { peer: request.peer ?? '', metadata: metadataOf(request.headers) };
     const schema = methodSchema(method);
-    if (!schema.isUnary || longCalls.has(method)) request.abortOnHalfClose?.();
+    if (canLastIndefinitely(method)) request.abortOnHalfClose?.();
     if (!schema.isSingleRequest) return this.#stream(method, caller, request, splitRequests(request.chunks(), this.maxBodyBytes));
     let body: Uint8Array;
     try {
