@@ -76,13 +76,10 @@ const OPEN_ROWS: Readonly<Record<keyof OpenOptions, Row>> = {
     site.skip(3 * HOUR_MS);
     await site.runScripts();
     assert.equal(await site.run({ history: '30d' }, (kv) => kv.get('contract', { at })), 'first');
-    // A short period protects what was deleted.
-    const secretAt = await site.run({ history: '1m' }, overwrite);
+    // A script with a short period does not take the default from the application.
+    const recent = await site.run({ history: '1m' }, overwrite);
     site.skip(HOUR_MS / 6);
-    await assert.rejects(
-      site.run({}, (kv) => kv.get('contract', { at: secretAt })),
-      { code: 'compacted' },
-    );
+    assert.equal(await site.run({}, (kv) => kv.get('contract', { at: recent })), 'first');
   },
   async backup(site) {
     const application = { backup: { to: site.backup } };

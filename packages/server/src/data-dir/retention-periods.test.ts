@@ -10,7 +10,7 @@ import { withRetentionPeriods } from './retention-periods.ts';
 const HOUR_MS = 3_600_000;
 const from = (source: 'default' | 'given') => ({ retentionSources: { history: source, backup: source } });
 
-test('a default gives way to the recorded period of the history, and to an unreadable one', async () => {
+test('a default gives way to a longer recorded period of the history, and to an unreadable one', async () => {
   const env = createMemoryEnv({ seed: 1 });
   const hoursOf = async (source: 'default' | 'given', mode: 'low-space' | 'periodic', hours: number): Promise<number> => {
     const autoCompaction: AutoCompaction = { mode, retentionMs: hours * HOUR_MS };
@@ -21,7 +21,9 @@ test('a default gives way to the recorded period of the history, and to an unrea
   const defaults = async (): Promise<number[]> => [await hoursOf('default', 'periodic', 1), await hoursOf('default', 'low-space', 1)];
   assert.deepEqual(await defaults(), [1, 1]);
   assert.deepEqual([await hoursOf('given', 'periodic', 720), await defaults()], [720, [720, 720]]);
-  assert.deepEqual([await hoursOf('given', 'periodic', 0.5), await defaults()], [0.5, [0.5, 1]]);
+  assert.deepEqual([await hoursOf('given', 'periodic', 0.5), await defaults()], [0.5, [1, 1]]);
+  await withRetentionPeriods({ env, logger: silentLogger, config: { dataDirectory: '/', ...from('given') } as ServerConfig });
+  assert.ok(Math.min(...(await defaults())) > 100_000, 'automatic compaction was turned off');
   for (const text of ['', '36', '\u0001garbage\n']) {
     await writeMarker(env.fs, '/', 'HISTORY', text);
     assert.ok(Math.min(...(await defaults())) > 100_000, JSON.stringify(text));

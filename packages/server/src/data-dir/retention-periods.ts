@@ -1,7 +1,8 @@
 // Remembers in the data directory how long its history and its backups are kept (packages/server/FORMAT.md).
 //
 // Both periods decide what a member deletes for good. A script or a server that is started without them would otherwise apply the
-// defaults, and discard what the application keeps.
+// defaults, and discard what the application keeps. A recorded period never shortens a default, because then it may be the
+// script that has given one, and the application that relies on the default.
 import { messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import type { ServerConfig } from '../common/config.ts';
@@ -16,17 +17,17 @@ interface Options {
   readonly config: ServerConfig;
 }
 
-/** Records the periods that were given, and returns the configuration with the recorded ones in place of defaults. The directory must be locked. */
+/** Records the periods that were given, and returns the configuration with longer recorded ones in place of defaults. The directory must be locked. */
 export async function withRetentionPeriods(options: Options): Promise<ServerConfig> {
   let { config } = options;
   const { autoCompaction, backup, retentionSources: sources } = config;
   if (sources === undefined) return config;
   if (autoCompaction !== undefined && autoCompaction.mode !== 'revision') {
-    const periodMs = await settle(options, 'HISTORY', sources.history, autoCompaction.retentionMs);
-    // This mode promises a minimum, and has no maximum that a shorter period could stand for.
-    const retentionMs = autoCompaction.mode === 'low-space' ? Math.max(periodMs, autoCompaction.retentionMs) : periodMs;
+    const retentionMs = await settle(options, 'HISTORY', sources.history, autoCompaction.retentionMs);
     config = { ...config, autoCompaction: { ...autoCompaction, retentionMs } };
   }
+  // The user has turned automatic compaction off.
+  if (autoCompaction === undefined && sources.history === 'given') await settle(options, 'HISTORY', 'given', CENTURY_MS);
   if (backup !== undefined)
     config = { ...config, backup: { ...backup, keepMs: await settle(options, 'BACKUP_KEEP', sources.backup, backup.keepMs) } };
   return config;
@@ -51,7 +52,7 @@ async function settle(
     return ownMs;
   }
   if (text === undefined) return ownMs;
-  if (/^\d{1,15}\n$/.test(text)) return Number(text);
+  if (/^\d{1,15}\n$/.test(text)) return Math.max(Number(text), ownMs);
   logger.warn('a recorded retention period is corrupt, so nothing is discarded: set the period again, or delete the file', { path });
   return CENTURY_MS;
 }
