@@ -102,7 +102,7 @@ export function bypassedByWrite({ txn, changes = [] }: Partial<keyspb.WriteReque
 export function redefinitionAdvice(prefix: string): string {
   return (
     `only the application's migrate may write the definition of the indexes of ${prefix}; ` +
-    'to remove the indexes, delete the whole prefix that ends in ".index/" with one request'
+    'to remove the indexes, delete the whole prefix that ends in ".index/" with one request, and to mirror them, use this version of distrokv'
   );
 }
 

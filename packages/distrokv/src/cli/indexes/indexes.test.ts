@@ -202,6 +202,25 @@ describe('commands and indexes', { timeout: 300_000 }, () => {
     assert.equal(await target.get('begun/users/a'), undefined);
   });
 
+  test('a mirror resumes at a revision that the destination has passed', async () => {
+    const endpoint = remote?.endpoint ?? '';
+    await using target = await connect(endpoint, { requestTimeout: '50s' });
+    const [users, copy] = [usersIn(kv, 'ahead/users/'), usersIn(target, 'ahead/users/')];
+    const mirrorUntil = async (email: string, ...flags: string[]): Promise<void> => {
+      const { host, code } = start(['make-mirror', endpoint, '--prefix', 'ahead/', ...flags]);
+      await waitUntil(async () => host.err.includes('Error') || (await copy.get('a'))?.email === email);
+      host.requestStop('enough');
+      assert.equal(await code, 0, host.err);
+    };
+    await users.migrate();
+    const revision = await users.set('a', user('first@'));
+    await users.set('a', user('second@'));
+    await mirrorUntil('second@');
+    await users.set('a', user('third@'));
+    await mirrorUntil('third@', `--rev=${revision}`);
+    assert.deepEqual(await copy.verify(), { ...CLEAN, records: 1 });
+  });
+
   test('a mirror stops at a migration unless the destination has the same records', async () => {
     const endpoint = remote?.endpoint ?? '';
     await using target = await connect(endpoint, { requestTimeout: '50s' });

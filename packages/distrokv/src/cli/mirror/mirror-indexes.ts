@@ -3,12 +3,16 @@
 // That holds only if the destination has no records of its own in the space. A full copy deletes nothing, so those of an
 // earlier run count as its own too. With `--rev`, both sides are compared before the first write to the space.
 import { compareBytes, concatBytes, equalBytes, hex, parseJson, quote, utf8 } from '@distrokv/base';
-import { type Client, ClientError, type etcdserverpb as pb, isRefusal } from '@distrokv/client';
+import { type Client, ClientError, type etcdserverpb as pb } from '@distrokv/client';
 import { isState } from '@distrokv/kv';
 import { definitionKeyOf, isGuarding, nameInDefinitionKey, recordsPrefixOf } from '@distrokv/proto';
 import { CommandError } from '../errors.ts';
 import { pairsWithPrefix } from './mirror-pages.ts';
 import type { Change } from './mirror-writer.ts';
+
+/** How many keys are looked for in one pass over the source's history. */
+const MAX_EXTRA_KEYS = 100_000;
+const PROGRESS_INTERVAL_MS = 100;
 
 interface Side {
   readonly client: Client;
@@ -98,18 +102,20 @@ export class MirroredIndexes {
 
   /**
    * Returns a key of the destination that would differ from the source's even after the changes from `revision` on. It reads the
-   * latest state of the source, whose history may have been compacted.
+   * latest state of the source, whose earlier history may have been compacted. The destination may have some of those changes already.
    */
   async #firstDifference(prefix: Uint8Array, revision: number): Promise<Uint8Array | undefined> {
     const sourcePrefix = this.#atSource(prefix);
     const originals = pairsWithPrefix(sourcePrefix, (key, page) => this.#source.client.get(key, page));
     const copies = pairsWithPrefix(prefix, (key, page) => this.#target.client.get(key, page));
-    const existed = this.#existenceAt(sourcePrefix, revision - 1);
+    /** The keys that only the destination has, by their names at the source. Their deletions may still have to be copied. */
+    const extra = new Map<string, Uint8Array>();
     let [original, copy] = [(await originals.next()).value, (await copies.next()).value];
     while (original || copy) {
       const order = !original ? 1 : !copy ? -1 : compareBytes(original.key, this.#atSource(copy.key));
-      // If the source had the key, its deletion is still to be copied.
-      if (copy && order > 0 && !(await existed(this.#atSource(copy.key)))) return copy.key;
+      if (copy && order > 0) extra.set(hex(this.#atSource(copy.key)), copy.key);
+      const kept = extra.size < MAX_EXTRA_KEYS ? undefined : await this.#firstNotDeleted(extra, sourcePrefix, revision);
+      if (kept !== undefined) return kept;
       if (original && order <= 0) {
         const isEqual = copy && order === 0 && equalBytes(original.value, copy.value);
         if (!isEqual && original.modRevision < revision) return concatBytes([prefix, original.key.subarray(sourcePrefix.length)]);
@@ -117,22 +123,28 @@ export class MirroredIndexes {
       }
       if (order >= 0) copy = (await copies.next()).value;
     }
-    return undefined;
+    return this.#firstNotDeleted(extra, sourcePrefix, revision);
   }
 
-  /** Returns a test of whether the source had a key at `revision`, for ascending keys. It is false if that has been compacted. */
-  #existenceAt(prefix: Uint8Array, revision: number): (key: Uint8Array) => Promise<boolean> {
-    const pairs = pairsWithPrefix(prefix, (key, page) => this.#source.client.get(key, { ...page, revision, keysOnly: true }));
-    return async (key) => {
-      try {
-        let pair = (await pairs.next()).value;
-        while (pair && compareBytes(pair.key, key) < 0) pair = (await pairs.next()).value;
-        return !!pair && equalBytes(pair.key, key);
-      } catch (error) {
-        if (isRefusal(error, 'compacted')) return false;
-        throw error;
-      }
-    };
+  /** Returns one of the destination's `keys` that the source has not deleted from `revision` on, and empties the map. */
+  async #firstNotDeleted(keys: Map<string, Uint8Array>, sourcePrefix: Uint8Array, revision: number): Promise<Uint8Array | undefined> {
+    if (keys.size === 0) return undefined;
+    let askProgress: (() => void) | undefined;
+    // A member ignores the request while the watch is catching up.
+    using _asking = setInterval(() => askProgress?.(), PROGRESS_INTERVAL_MS);
+    const onCreated = (_revision: number, ask: () => void): void => void (askProgress = ask);
+    for await (const { events } of this.#source.client.watch(sourcePrefix, {
+      prefix: true,
+      startRevision: revision,
+      only: 'delete',
+      onCreated,
+    })) {
+      for (const { kv } of events) if (kv !== undefined) keys.delete(hex(kv.key));
+      if (events.length === 0 || keys.size === 0) break;
+    }
+    const [kept] = keys.values();
+    keys.clear();
+    return kept;
   }
 
   #definedBy({ key, value }: Change): Uint8Array | undefined {
