@@ -9,7 +9,7 @@ const DELIMITERS = [',', ';', '\t', '|'];
 const ESCAPED_FORMULA = /^'('*[=+\-@\t\r])/;
 const LINE_BREAKS = /\r\n|\r|\n/g;
 
-interface Header {
+export interface Header {
   readonly line: number;
   readonly delimiter: string;
   /** Whether the file pads its cells, as in "key, value". Otherwise spaces are part of a value. */
@@ -21,7 +21,7 @@ interface Header {
 
 /** `start` is the beginning of the text, which must include the header, and `rest` continues it. Throws LineError. */
 export async function* readCsv(start: string, rest: AsyncIterable<string>): AsyncGenerator<Iterable<RawRow>> {
-  const header = findHeader(start);
+  const header = headerIn(start) ?? noHeader(start);
   /** The line on which the next row starts. The parser's own count is off after a CRLF within quotes. */
   let line = header.line + 1;
   const parser = parse({
@@ -53,7 +53,8 @@ export async function* readCsv(start: string, rest: AsyncIterable<string>): Asyn
   }
 }
 
-function findHeader(text: string): Header {
+/** Throws LineError if the text has a faulty header, or a Markdown fence before it. */
+export function headerIn(text: string): Header | undefined {
   let line = 0;
   for (const match of text.matchAll(/([^\r\n]*)(?:\r\n|\r|\n|$)/g)) {
     const [whole, content = ''] = match;
@@ -70,6 +71,10 @@ function findHeader(text: string): Header {
       return { line, delimiter, isPadded, columns, end: match.index + whole.length };
     }
   }
+  return undefined;
+}
+
+function noHeader(text: string): never {
   const found = JSON.stringify(/.{0,40}/.exec(text.trimStart())?.[0]);
   throw new LineError(
     1,

@@ -124,6 +124,10 @@ test('import reports a bad row with the number of its line', async () => {
   for (const [contents, line, message] of cases) await assert.rejects(read(contents), { line, message });
 });
 
+test('a CSV header that starts like a comment is none', async () => {
+  assert.deepEqual([await read('#,key,value\n'), await read('#,key,value\n{1},a,b\n')], [[], [['a', 'b']]]);
+});
+
 test('import keeps a row of totals in a CSV file, and warns of it', async () => {
   const warnings: string[] = [];
   const rows = await read('key,value\nsums/total,1\nTotal,1\n', 'utf-8', warnings);
