@@ -51,6 +51,9 @@ export class NodeFileSystem implements FileSystem {
     const file = await this.open(path, 'read');
     try {
       if (file.size() > maxBytes) throw fsError('io', 'read', path, `file size of ${file.size()} bytes exceeds the limit of ${maxBytes}`);
+      // A pipe reports no size, and would read as an empty file.
+      if (file.size() === 0 && (await stat(path).catch(() => undefined))?.isFIFO() === true)
+        throw fsError('io', 'read', path, 'it is a pipe, which cannot be read again; use a regular file');
       const bytes = new Uint8Array(file.size());
       const n = await file.read(bytes, 0);
       return bytes.subarray(0, n);
