@@ -1,9 +1,7 @@
 // Tests the Keyv and unstorage adapters against an embedded store, and against the same store over the network.
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
-import { promisify } from 'node:util';
 import { DistroKeyv } from '@distrokv/keyv';
 import { distroDriver } from '@distrokv/unstorage';
 import keyvSuite, { keyvIteratorTests } from '@keyv/test-suite';
@@ -11,7 +9,7 @@ import { type Store, connect, open } from 'distrokv';
 import Keyv from 'keyv';
 import { Keyv as Keyv6, KeyvBridgeAdapter } from 'keyv6';
 import { type Storage, createStorage } from 'unstorage';
-import { freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
+import { freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { withExpect } from '../support/expect.ts';
 import { waitUntil } from '../support/wait.ts';
 
@@ -171,28 +169,27 @@ for (const mode of ['in this process', 'over the network']) {
   });
 }
 
-it("unstorage's watch ends the process if it has missed changes that are compacted", async () => {
-  const [port] = await freePorts(1);
-  const program = `
-    import { connect, open } from 'distrokv';
-    import { distroDriver } from 'distrokv/unstorage';
-    const [directory, listen] = process.argv.slice(1);
-    let store = await open(directory, { listen });
-    await distroDriver({ store: await connect(listen) }).watch(() => process.exit(0));
-    await store.close();
-    store = await open(directory);
-    await distroDriver({ store }).setItem('missed', 'a');
-    await store.set('other', 'a');
-    await store.purge();
-    await store.close();
-    store = await open(directory, { listen });
-    setInterval(() => distroDriver({ store }).setItem('later', 'a'), 100);`;
-  const own = temporaryDirectory();
-  const running = promisify(execFile)(process.execPath, ['--input-type=module', '-e', program, own, `http://127.0.0.1:${port}`], {
-    cwd: repository,
-  });
-  await assert.rejects(
-    running.finally(() => fs.rmSync(own, { recursive: true })),
-    { stderr: /code: 'compacted'/ },
-  );
+it("unstorage's watch reports what differs after its history was compacted, and goes on", async () => {
+  await using stack = new AsyncDisposableStack();
+  const own = stack.adopt(temporaryDirectory(), (path) => fs.rmSync(path, { recursive: true }));
+  const listen = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+  let store = await open(own, { listen });
+  stack.defer(() => store.close());
+  const set = (key: string): Promise<void> => distroDriver({ store }).setItem(key, 'a');
+  await Promise.all(['kept', 'changed', 'removed'].map(set));
+  const heard: string[] = [];
+  await distroDriver({ store: stack.use(await connect(listen)) }).watch((event, key) => heard.push(`${event} ${key}`));
+  await set('heard');
+  await waitUntil('the first event', () => heard.length === 1);
+  await store.close();
+  store = await open(own);
+  await Promise.all([set('added'), set('changed'), distroDriver({ store }).removeItem('removed')]);
+  await store.set('other', 'a');
+  await store.purge();
+  await store.close();
+  store = await open(own, { listen });
+  await waitUntil('the differences', () => heard.length >= 4);
+  await set('later');
+  await waitUntil('a later event', () => heard.length >= 5);
+  assert.deepEqual(heard, ['update heard', 'remove removed', 'update added', 'update changed', 'update later']);
 });

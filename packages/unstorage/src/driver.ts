@@ -53,8 +53,8 @@ export interface DistroDriver {
   /** Deletes the items under `base`, or all items. Keys outside the driver's prefix are never touched. */
   clear(base?: string): Promise<void>;
   /**
-   * Reports changes made from now on by any process, and resolves to a function that stops the watch. If the watch fails,
-   * as it does when it has missed changes that were then compacted, its `KvError` becomes an unhandled rejection.
+   * Reports changes made from now on by any process, and resolves to a function that stops the watch. After an outage during
+   * which the history was compacted, it reports each item that differs. Any other lasting failure becomes an unhandled rejection.
    */
   watch(callback: OnChange): Promise<() => Promise<void>>;
   /** Stops all watches. The store stays open. */
