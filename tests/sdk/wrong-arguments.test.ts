@@ -8,7 +8,7 @@ import fs from 'node:fs';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { ClientError, KvError, createClient, keyRange, open } from 'distrokv';
+import { ClientError, KvError, connect, createClient, indexed, keyRange, open, text } from 'distrokv';
 import { DistroKeyv } from 'distrokv/keyv';
 import { DistroLevel } from 'distrokv/level';
 import { open as openEngine } from 'distrokv/lsm';
@@ -43,6 +43,8 @@ const NARROWS = /^(key|prefix|gte?|lte?|ifRevision)$/;
 const ACCEPTED: readonly (readonly [RegExp, string])[] = [
   [/^(?!\w+\.clear).*\(0\.(gte?|lte?): undefined/, 'A read takes it for an open end, as on the first page of a listing.'],
   [/Index\.\w+\(0(\.key|\.prefix)?: (a number|a bigint|true|an array|a date)/, 'It is a valid index key, which matches no record.'],
+  [/Index\.(\w+\(0\.gte?|clear\(0\.lte?): (a number|a bigint|true|a date)/, 'No record lies in that range, in any spelling.'],
+  [/[(.]tls: null/, 'It counts as absent, as false does.'],
   [/Index\.\w+\(0\.(gte?|lte?): an array/, 'An array of one string is the same index key as that string.'],
   [/^(sessionStore|keyv DistroKeyv.constructor|unstorage distroDriver)\(.*prefix: undefined/, 'The prefix has a documented default.'],
   [/tls\.key: undefined/, 'This option selects no records.'],
@@ -231,7 +233,7 @@ test('the adapter for Level and its sublevels refuse a range that abstract-level
   const root = new DistroLevel(directory, { cacheSize: 1 << 20 } as object);
   t.after(() => root.close().then(() => fs.rmSync(directory, { recursive: true })));
   const bounds = ['gt', 'gte', 'lt', 'lte'].map((name) => ({ [name]: undefined }));
-  const ranges = ['b', 5, null, new Date(0), Promise.resolve({}), { prefix: 'b' }, { start: 'b' }, { limit: '0' }, ...bounds] as never[];
+  const ranges = ['b', 5, new Date(0), Promise.resolve({}), { prefix: 'b' }, { start: 'b' }, { limit: '0' }] as never[];
   for (const db of [root, root.sublevel('child'), root.sublevel('child').sublevel('grandchild')] as DistroLevel[]) {
     await db.put('a', 'kept');
     for (const range of ranges) {
@@ -239,9 +241,31 @@ test('the adapter for Level and its sublevels refuse a range that abstract-level
       for (const method of ['iterator', 'keys', 'values'] as const)
         assert.throws(() => (db[method] as (range: never) => unknown)(range), TypeError);
     }
+    await db.put('z', 'last');
+    for (const range of [null, ...bounds] as never[]) {
+      await assert.rejects(db.clear(range), TypeError);
+      assert.deepEqual(await db.keys(range).all(), ['a', 'z']);
+    }
     await db.clear({ gt: 'a', forHooks: true } as object);
     assert.deepEqual(await db.values({ gte: 'a', limit: Infinity }).all(), ['kept']);
   }
+});
+
+test('tls may be false or null, and the indexes may be a module', async () => {
+  await using stack = new AsyncDisposableStack();
+  const directory = stack.adopt(temporaryDirectory(), (path) => fs.rmSync(path, { recursive: true }));
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const kv = stack.use(await open(directory, { listen: `http://${address}`, tls: false as never }));
+  for (const tls of [false, null] as never[]) {
+    await stack.use(await connect(address, { tls })).set('a', 'a');
+    await stack.use(createClient({ endpoints: [address], tls })).put('a', 'a');
+  }
+  const source = 'data:text/javascript,export const value = { key: (value) => value }';
+  const indexes = (await import(source)) as { value: { key: (value: string) => string } };
+  const table = indexed(kv.space('table/', text), { version: 1, indexes });
+  await table.migrate();
+  await table.set('a', 'b');
+  assert.deepEqual(await table.by.value.find('b'), ['a', 'b']);
 });
 
 test('the low-level client refuses two selections of one key', () => {

@@ -27,7 +27,8 @@ const FOREIGN_BOUNDS = ['key', 'prefix', 'start', 'end', 'min', 'max', 'from', '
 /** These encodings take `undefined` for the text "undefined". Others, such as charwise, give it a place in their order. */
 const BUILT_IN_ENCODINGS = ['utf8', 'json', 'buffer', 'view', 'hex', 'base64'];
 
-type RangeMethod = (options?: Readonly<Record<string, unknown>>) => unknown;
+type Options = Readonly<Record<string, unknown>>;
+type RangeMethod = (options?: Options) => unknown;
 
 interface Database {
   keyEncoding(encoding?: unknown): { readonly commonName: string };
@@ -39,10 +40,7 @@ export function checkRanges(database: object): object {
   const db = database as Database & Record<'clear' | 'iterator' | 'keys' | 'values', RangeMethod>;
   for (const method of ['clear', 'iterator', 'keys', 'values'] as const) {
     const unchecked = db[method].bind(db);
-    const checked: RangeMethod = (options) => {
-      if (options !== undefined) checkRange(db, method, options);
-      return unchecked(options);
-    };
+    const checked: RangeMethod = (options) => unchecked(checkRange(db, method, options));
     db[method] = method === 'clear' ? async (options) => checked(options) : checked;
   }
   const sublevel = db.sublevel.bind(db);
@@ -50,18 +48,20 @@ export function checkRanges(database: object): object {
   return database;
 }
 
-function checkRange(db: Database, method: string, options: Readonly<Record<string, unknown>>): void {
+/** Returns the options without their undefined bounds, which a read takes for open ends. */
+function checkRange(db: Database, method: string, options: Options | null | undefined): Options | undefined {
+  if (options === undefined || (options === null && method !== 'clear')) return undefined;
   checkArgument(`${method}: the options`, options, is.record);
-  checkArgument(`${method}: limit`, options['limit'] ?? undefined, LIMIT);
-  for (const name in options) {
+  const range = { ...options };
+  checkArgument(`${method}: limit`, range['limit'] ?? undefined, LIMIT);
+  for (const name in range) {
     if (FOREIGN_BOUNDS.includes(name)) throw new TypeError(`${method}: unknown option ${name}; select keys with ${BOUNDS.join(', ')}`);
-    if (
-      options[name] === undefined &&
-      BOUNDS.includes(name) &&
-      BUILT_IN_ENCODINGS.includes(db.keyEncoding(options['keyEncoding']).commonName)
-    )
-      throw new TypeError(`${method}: ${name} is undefined; leave the option out for a range without that bound`);
+    if (range[name] !== undefined || !BOUNDS.includes(name)) continue;
+    if (!BUILT_IN_ENCODINGS.includes(db.keyEncoding(range['keyEncoding']).commonName)) continue;
+    if (method === 'clear') throw new TypeError(`clear: ${name} is undefined; leave the option out for a range without that bound`);
+    Reflect.deleteProperty(range, name);
   }
+  return range;
 }
 
 /** abstract-level takes anything else for no limit. */

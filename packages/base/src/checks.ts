@@ -16,7 +16,8 @@ function accepting(expected: string, accepts: (value: unknown) => boolean): Chec
 
 /** A date, a promise or a Map has no properties, and so would pass for options that set nothing. */
 function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && (value.constructor === Object || typeNameOf(value) === 'object');
+  if (typeof value !== 'object' || value === null) return false;
+  return value.constructor === Object || ['object', 'Module'].includes(typeNameOf(value));
 }
 
 /** Returns what is wrong with `options`, whose valid names are those of `names`. A name with `true` has its check in `shared`, if any. */

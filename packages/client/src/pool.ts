@@ -510,7 +510,7 @@ export class Pool implements Dispatcher, Disposable {
 }
 
 function channelOptions(isSecure: boolean | undefined, tls: TlsOptions | undefined): ChannelOptions {
-  if (isSecure === false || (isSecure === undefined && tls === undefined)) return {};
+  if (isSecure === false || (isSecure === undefined && !tls)) return {};
   const { cert, key, ...rest } = tls ?? {};
   return { tls: { ...rest, ...(cert !== undefined && key !== undefined && { identity: { cert, key } }) } };
 }

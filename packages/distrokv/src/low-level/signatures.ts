@@ -30,7 +30,8 @@ const INTERNAL_POOL_OPTIONS = [
 ] as const;
 const POOL: Checks<Omit<api.PoolOptions, (typeof INTERNAL_POOL_OPTIONS)[number]>> = {
   endpoints: strings,
-  tls: optional(is.options(TLS)),
+  // `isSecure && { ca }` is a usual way to leave it out.
+  tls: (value) => (value ? is.options(TLS)(value) : undefined),
   username: optional(string),
   password: optional(string),
   token: optional(string),
