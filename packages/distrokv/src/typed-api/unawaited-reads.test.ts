@@ -1,7 +1,7 @@
-// A transaction whose function returns before one of its reads writes nothing, whether the store is embedded or remote.
+// A transaction whose function returns before one of its reads writes all or nothing, whether the store is embedded or remote.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Store, indexed, text } from '@distrokv/kv';
+import { type Store, type Transaction, indexed, text } from '@distrokv/kv';
 import { memoryStore } from '../testing/index.ts';
 import { setUp } from '../test-support/store-fixture.ts';
 
@@ -25,6 +25,37 @@ async function checkEachRead(kv: Store): Promise<void> {
       await rest;
       assert.deepEqual([await kv.get('order'), await stock.get('tea'), await kv.count({ prefix: 'mails/' })], [undefined, 'five', 0]);
     }
+  await checkHelpers(kv);
+  await checkReadOnly(kv);
+}
+
+async function checkHelpers(kv: Store): Promise<void> {
+  const read = async (tx: Transaction<string>, depth: number): Promise<unknown> => (depth > 0 ? await read(tx, depth - 1) : tx.get('a'));
+  for (const depth of [0, 1, 2, 3, 50]) {
+    await kv.setMany([['a', 'old'], ['b', 'old']]); // prettier-ignore
+    let rest: Promise<unknown> | undefined;
+    const [outcome] = await Promise.allSettled([
+      kv.transaction(async (tx) => {
+        rest = Promise.allSettled([read(tx, depth).then(() => tx.set('a', 'new'))]);
+        await tx.get('b');
+        tx.set('b', 'new');
+      }),
+    ]);
+    await rest;
+    const expected = outcome.status === 'fulfilled' ? 'new' : 'old';
+    assert.deepEqual(await kv.getMany(['a', 'b']), [expected, expected], `depth ${depth}`);
+  }
+}
+
+async function checkReadOnly(kv: Store): Promise<void> {
+  const prefetching = kv.transaction(async (tx) => {
+    const [first, all] = [tx.get('a'), tx.list()];
+    return (await first) === undefined ? all : 'found';
+  });
+  assert.equal(await prefetching, 'found');
+  const writingLate = kv.transaction(async (tx) => void tx.list().then(() => tx.set('late', 'a')));
+  await assert.rejects(writingLate, /await every read/);
+  assert.equal(await kv.get('late'), undefined);
 }
 
 test('a remote transaction with an unawaited read rejects', async (t) => checkEachRead((await setUp(t)).kv));
