@@ -280,7 +280,7 @@ export type KeyPrefix<K> = K extends string ? string : K extends readonly unknow
 
 /**
  * A range of keys within a space. Keys are compared by their encoded bytes, and an omitted bound is unlimited. With {@link tuple} keys
- * or an index, a bound of another type than the keys makes the call reject with a `TypeError`.
+ * or an index, a bound that would select or miss keys because it has another type makes the call reject with a `TypeError`.
  */
 export interface Bounds<K> {
   /**

@@ -14,6 +14,7 @@ import {
   text,
   tuple,
 } from '@distrokv/kv';
+import { memoryStore } from '../testing/index.ts';
 import { setUp } from '../test-support/store-fixture.ts';
 import { isSampled } from '../test-support/tier.ts';
 
@@ -100,7 +101,8 @@ for (const [name, create] of Object.entries(SUBJECTS)) {
       const { reads, clear } = await create(kv, `s${i}/`, [[...head, low], [...head, high]]); // prettier-ignore
       for (const [method, call] of Object.entries({ ...reads, clear })) {
         for (const [j, [other]] of TYPES.entries()) {
-          const bound = (['lt', 'gt', 'lte', 'gte'] as const)[(i + j) % 4] as string;
+          // The types are listed in their order, so this range has all the keys.
+          const bound = `${j > i ? 'lt' : 'gt'}${j % 2 === 0 ? '' : 'e'}`;
           if (j !== i) await assert.rejects(call({ [bound]: [...head, other] }), WRONG_TYPE, `${method}, ${i}, ${j}`);
         }
         assert.equal(await call({ lt: [...head, high] }), 1, `${method}, ${i}`);
@@ -112,8 +114,32 @@ for (const [name, create] of Object.entries(SUBJECTS)) {
     const { kv } = await setUp(t);
     const { reads, clear } = await create(kv, 's/', [['a'], [1], [2]]);
     for (const [method, read] of Object.entries(reads)) if (method !== 'watch') assert.equal(await read({ lt: [2] }), 2, method);
-    await assert.rejects(clear({ lt: [2] }), { name: 'TypeError', message: /some keys in the range have a string.*Bound both ends/ });
+    await assert.rejects(clear({ lt: [2] }), { name: 'TypeError', message: /some keys in the range have a string.*bound both ends/ });
     assert.equal(await clear({ gte: [-Infinity], lt: [2] }), 1);
+  });
+
+  test(`${name} takes a range of one type while only keys of another type exist`, async (t) => {
+    const { reads, clear } = await create((await setUp(t)).kv, 's/', [['ada', 'profile']]);
+    const selections = [{ gte: ['ada', -Infinity], lt: ['ada', 5] }, { prefix: ['ada'], gte: ['ada', 0] }, { prefix: ['ada', 5] }];
+    for (const [method, call] of Object.entries({ ...reads, clear }))
+      for (const bounds of selections) if (method !== 'watch') assert.equal(await call(bounds), 0, method);
+  });
+
+  test(`${name} refuses another spelling of its keys, even in a range that is empty`, async (t) => {
+    const { kv } = await setUp(t);
+    const mistakes: readonly (readonly [stored: Key, Bounds<Key>])[] = [
+      [[9], { gte: ['9'], lte: ['10'] }],
+      [[42, 1], { prefix: ['42'] }],
+      [['2030-01-01T00:00:00.000Z'], { gte: [0], lt: [2e12] }],
+      [['2030-01-01T00:00:00.000Z'], { gte: [0], lt: ['2031'] }],
+      [['a', 42n], { prefix: ['a', 42] }],
+      [[true], { prefix: ['true'] }],
+    ];
+    for (const [i, [stored, bounds]] of mistakes.slice(0, isSampled ? 3 : undefined).entries()) {
+      const { reads, clear } = await create(kv, `s${i}/`, [stored]);
+      for (const [method, call] of Object.entries({ ...reads, clear }))
+        await assert.rejects(call(bounds), { name: 'TypeError', message: /pass a bound of that type|empty range/ }, `${method}, ${i}`);
+    }
   });
 }
 
@@ -129,6 +155,16 @@ test('a date does not clear an index whose dates JSON has turned into strings, e
   await Promise.all([clearing, bookings.touch('1000', '1h')]);
   assert.equal(await bookings.by.end.clear({ lt: new Date(now()).toISOString() }), 1);
   assert.deepEqual(await bookings.keys().toArray(), ['1000']);
+});
+
+test('a lookup refuses a date for keys that are its text, also from the memory of an embedded store', async () => {
+  await using kv = await memoryStore();
+  const days = indexed(kv.space('days/', text), { version: 1, indexes: { day: { key: (day): string | Date => day, unique: true } } });
+  await days.migrate();
+  await days.set('a', new Date(0).toISOString());
+  assert.equal(await days.by.day.find('never'), undefined);
+  await assert.rejects(days.by.day.find(new Date(0)), WRONG_TYPE);
+  await assert.rejects(days.by.day.count({ key: new Date(0) }), WRONG_TYPE);
 });
 
 test('a watch of an empty space refuses its bound at the first event of another type', async (t) => {
@@ -151,5 +187,7 @@ test('a read makes no further request once a key has had the types of its bound'
   await space.list({ gt: ['room', 0] }).toArray();
   await space.list({ gt: ['room', 1] }).toArray();
   await space.count({ lt: ['room', 1] });
-  assert.equal(requests, 3);
+  await space.count({ prefix: ['hall', 2] });
+  await space.count({ prefix: ['hall'] });
+  assert.equal(requests, 5);
 });

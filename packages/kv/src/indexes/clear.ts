@@ -27,8 +27,8 @@ export async function clearByIndex<V, K>(
   const { session } = table;
   const range = index.range(bounds);
   let checking: Promise<void> | undefined;
-  const checkBounds = (within: Range): Promise<void> | undefined =>
-    (checking ??= index.boundTypes.checkDeletion(session, bounds, within, options));
+  const checkBounds = (): Promise<void> | undefined => (checking ??= index.boundTypes.checkDeletion(session, bounds, options));
+  if (range === undefined) await checkBounds();
   const deleted =
     range === undefined
       ? 0
@@ -50,7 +50,7 @@ class Clearing<V, K> {
   readonly #call: Call;
   readonly #onCommit: () => void;
   /** Whichever deletion comes first starts the check, and all wait for it. */
-  readonly #checkBounds: (range: Range) => Promise<void> | undefined;
+  readonly #checkBounds: () => Promise<void> | undefined;
   /** It starts at what fits if a record has one entry in each index, and shrinks to what the server accepts. */
   #groupSize: number;
 
@@ -60,7 +60,7 @@ class Clearing<V, K> {
     range: Range,
     options: Guard,
     onCommit: () => void,
-    checkBounds: (range: Range) => Promise<void> | undefined,
+    checkBounds: () => Promise<void> | undefined,
   ) {
     this.#table = table;
     this.#index = index;
@@ -80,13 +80,13 @@ class Clearing<V, K> {
     if (draft === undefined || draft.changes.length === 0) return;
     // A call that rejects because the index is not built must not have deleted anything.
     await new RecordReader(this.#table, this.#index, this.#call).read([], 0);
-    await this.#checkBounds(this.#range);
+    await this.#checkBounds();
     await this.#deleteAlone(key, () => false);
   }
 
   async deleteRest(isExempt: (key: Uint8Array) => boolean): Promise<void> {
     const table = this.#table;
-    await this.#checkBounds(this.#range);
+    await this.#checkBounds();
     for await (const { pairs, revision } of scanRange(table.session, this.#range, this.#call, CHUNK)) {
       // An index that is being dropped would seem to have no further records.
       await new RecordReader(table, this.#index, this.#call).read([], revision);

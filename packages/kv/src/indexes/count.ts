@@ -18,6 +18,7 @@ export async function count<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, o
   const { at, signal } = checkOptions('count', options, { ...INDEX_BOUND_OPTIONS, at: true, signal: true });
   const reader = new RecordReader(table, index, options);
   const range = index.range(options);
+  if (range === undefined) await index.boundTypes.checkRead(table.session, options, options);
   let total = 0;
   let mayAskServer = at === undefined;
   for await (const { pairs, revision, more, counted = 0 } of scanRange(table.session, range, { at, signal }, {})) {

@@ -41,7 +41,7 @@ export class DeclaredIndex<V> {
     this.name = name;
     this.isUnique = unique;
     this.prefix = entriesPrefix(allEntries, name);
-    this.boundTypes = new BoundTypes(this.prefix, () => `index ${name}`, partsOf);
+    this.boundTypes = new BoundTypes({ prefix: this.prefix, label: () => `index ${name}`, partsOf, range: (bounds) => this.range(bounds) });
     this.#definition = definition;
   }
 

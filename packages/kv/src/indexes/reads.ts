@@ -41,7 +41,8 @@ export function find<V, K>(
   try {
     if (options !== NO_OPTIONS) checkOptions('find', options, { at: true, signal: true });
     const found = index.isUnique && options.at === undefined ? peekUnique(table, index, index.encodeKey(key), options.signal) : undefined;
-    if (found !== undefined) return Promise.resolve(found === 'absent' ? undefined : found);
+    if (found === 'absent') return Promise.resolve(index.boundTypes.checkRead(table.session, { key }, options)?.then(() => undefined));
+    if (found !== undefined) return Promise.resolve(found);
     return list(table, index, { ...options, key, limit: 1 })
       .toArray()
       .then(([first]) => first);

@@ -4,10 +4,19 @@ import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
 import { KvError } from '../errors.ts';
 import { prefixRange, singleKeyRange } from '../key-range.ts';
 import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
-import { type Condition, checkClaim, claimConditions, commit, nothingNewer } from '../spaces/commit.ts';
+import { type Condition, claimConditions, commit, nothingNewer } from '../spaces/commit.ts';
 import { scanRange } from '../spaces/listing.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
-import { changing, checkClear, conditionsOfDelete, deleteRange, expiryOfTouch, putOfSet, putsOfSetMany } from '../spaces/writes.ts';
+import {
+  changing,
+  checkClear,
+  clearNothing,
+  conditionsOfDelete,
+  deleteRange,
+  expiryOfTouch,
+  putOfSet,
+  putsOfSetMany,
+} from '../spaces/writes.ts';
 import type { Ttl } from '../ttl.ts';
 import { trustedViewForWrite } from './edited-functions.ts';
 import { type RecordChange, planChanges, throwCountingEntries } from './plan.ts';
@@ -122,7 +131,7 @@ export async function clear<V, K>(table: Table<V, K>, bounds: Bounds<K>, options
   const { session } = table;
   checkClear(bounds, options);
   const range = table.range(bounds);
-  if (range === undefined) return checkClaim(session, options).then(() => 0);
+  if (range === undefined) return clearNothing(table, bounds, options);
   const required = claimConditions(options.holding);
   // Without records and entries, every index is right, even one that this process does not know.
   if (Object.keys(bounds).length === 0)
@@ -142,7 +151,7 @@ export async function clear<V, K>(table: Table<V, K>, bounds: Bounds<K>, options
     throw new KvError('too-large', message, { reason: 'operation-count' });
   };
   await session.order.deleteRanges([range], options, async () => {
-    await table.boundTypes?.checkDeletion(session, bounds, range, options);
+    await table.boundTypes?.checkDeletion(session, bounds, options);
     return persist(table, read, options, { required });
   });
   return changes.length;

@@ -4,9 +4,10 @@
 // less than `new Date()`, and `clear({ lt: new Date() })` would delete all records. Nothing declares the types at run time, so
 // a bound is compared with the stored keys.
 //
-// A read is refused if the keys have a part of another type where the bound has one, and no key has the bound's type there. That takes
-// no request once any key has been seen with the bound's types. A deletion is also refused if its range has one such key.
-import { type TupleType, TUPLE_TYPES, concatBytes, tupleTypeOf, tupleTypesIn, writeTuple } from '@distrokv/base';
+// Keys may mix types on purpose, so a bound is refused only where its type changes the result. That is so if no key has its type, and
+// either the range has keys of another type, or the keys spell the bound's kind of value differently, as '42' does for 42. A read
+// takes no request for this once any key has been seen with the bound's types. A deletion never takes a key of another type.
+import { type TupleType, TUPLE_TYPES, concatBytes, fromUtf8, tupleTypeOf, tupleTypesIn, utf8, writeTuple } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import type { TuplePart } from '../codecs/tuple.ts';
 import { KvError } from '../errors.ts';
@@ -23,46 +24,59 @@ interface Bound {
   readonly types: string;
 }
 
-const NAMES = ['gt', 'gte', 'lt', 'lte'] as const;
+type Selection = { readonly key?: unknown } & Bounds<unknown>;
 
+/** What the space or the index knows about its keys. */
+interface Keys {
+  /** Every key is this prefix followed by a tuple. */
+  readonly prefix: Uint8Array;
+  label(): string;
+  partsOf(bound: unknown): readonly TuplePart[];
+  range(bounds: Selection): Range | undefined;
+}
+
+const NAMES = ['key', 'prefix', 'gt', 'gte', 'lt', 'lte'] as const;
+
+/** The bounds of all calls must be valid keys. */
 export class BoundTypes {
-  readonly #prefix: Uint8Array;
-  readonly #label: () => string;
-  readonly #partsOf: (bound: unknown) => readonly TuplePart[];
+  readonly #keys: Keys;
   /** The types of bounds that a stored key has had too. */
   readonly #confirmed = new Set<string>();
 
-  /** Every key is `prefix` followed by a tuple. The bounds of all calls must be valid keys. */
-  constructor(prefix: Uint8Array, label: () => string, partsOf: (bound: unknown) => readonly TuplePart[]) {
-    this.#prefix = prefix;
-    this.#label = label;
-    this.#partsOf = partsOf;
+  constructor(keys: Keys) {
+    this.#keys = keys;
   }
 
   /** Rejects with a TypeError, or returns undefined if it needs no request. `found` is a key that the read has returned. */
-  checkRead(session: Session, bounds: Bounds<unknown>, reading: Reading, found?: Uint8Array): Promise<void> | undefined {
+  checkRead(session: Session, bounds: Selection, reading: Reading, found?: Uint8Array): Promise<void> | undefined {
     const doubtful = this.#boundsOf(bounds).filter((bound) => !this.#isConfirmed(bound, found));
     if (doubtful.length === 0) return undefined;
-    return unlessDenied(async () => {
-      const whole = this.#prefix.length === 0 ? { key: ZERO, rangeEnd: ZERO } : prefixRange(this.#prefix);
+    return this.#unlessDenied(doubtful, async () => {
+      const { prefix } = this.#keys;
+      const whole = prefix.length === 0 ? { key: ZERO, rangeEnd: ZERO } : prefixRange(prefix);
       const sample = found ?? (await firstKeyIn(session, whole, reading));
       if (sample === undefined) return;
-      for (const bound of doubtful) if (!this.#isConfirmed(bound, sample)) await this.#compare(session, bound, reading, undefined);
+      const range = this.#keys.range(bounds);
+      for (const bound of doubtful) if (!this.#isConfirmed(bound, sample)) await this.#compare(session, bound, reading, range, 'read');
     });
   }
 
-  /** Like `checkRead`, before `range` is deleted. */
-  checkDeletion(session: Session, bounds: Bounds<unknown>, range: Range, { signal }: Call): Promise<void> | undefined {
-    const all = this.#boundsOf(bounds);
-    if (all.length === 0) return undefined;
-    return unlessDenied(() => Promise.all(all.map((bound) => this.#compare(session, bound, { signal }, range))));
+  /** Like `checkRead`, before the keys within the bounds are deleted. */
+  checkDeletion(session: Session, bounds: Selection, { signal }: Call): Promise<void> | undefined {
+    const doubtful = this.#boundsOf(bounds).filter(({ name, types }) => !(isExact(name) && this.#confirmed.has(types)));
+    if (doubtful.length === 0) return undefined;
+    const range = this.#keys.range(bounds);
+    const compare = (bound: Bound): Promise<void> => this.#compare(session, bound, { signal }, range, 'deletion');
+    return this.#unlessDenied(doubtful, () => Promise.all(doubtful.map(compare)));
   }
 
-  #boundsOf(bounds: Bounds<unknown>): Bound[] {
+  /** Returns the bounds whose types could make a result wrong. */
+  #boundsOf(bounds: Selection): Bound[] {
     const all: Bound[] = [];
     for (const name of NAMES) {
       if (bounds[name] === undefined) continue;
-      const parts = this.#partsOf(bounds[name]);
+      const parts = this.#keys.partsOf(bounds[name]);
+      if (isExact(name) && parts.every((part) => spellingsOf(part) === undefined)) continue;
       all.push({ name, parts, types: namesOf(parts.map(tupleTypeOf)) });
     }
     return all;
@@ -70,39 +84,90 @@ export class BoundTypes {
 
   #isConfirmed({ types }: Bound, key: Uint8Array | undefined): boolean {
     if (this.#confirmed.has(types)) return true;
-    if (key === undefined || !namesOf(tupleTypesIn(key, this.#prefix.length)).startsWith(types)) return false;
+    if (key === undefined || !namesOf(tupleTypesIn(key, this.#keys.prefix.length)).startsWith(types)) return false;
     this.#confirmed.add(types);
     return true;
   }
 
-  /** Each part of a bound is compared only with the keys that share the parts before it. Those of one type are adjacent. */
-  async #compare(session: Session, { name, parts }: Bound, reading: Reading, deleted: Range | undefined): Promise<void> {
-    const first = (range: Range | undefined): Promise<Uint8Array | undefined> => firstKeyIn(session, range, reading);
+  /** Each part of a bound is compared only with the keys that share the parts before it. */
+  async #compare(session: Session, bound: Bound, reading: Reading, range: Range | undefined, use: 'read' | 'deletion'): Promise<void> {
+    const { name, parts } = bound;
+    const first = (within: Range | undefined): Promise<Uint8Array | undefined> => firstKeyIn(session, within, reading);
     const checkPart = async (part: TuplePart, i: number): Promise<void> => {
-      const head = concatBytes([this.#prefix, Uint8Array.from(writeTuple(parts.slice(0, i)))]);
-      const between = (from: number, to: number): Range | undefined =>
-        from < to ? { key: concatBytes([head, Uint8Array.of(from)]), rangeEnd: concatBytes([head, Uint8Array.of(to)]) } : undefined;
+      const head = concatBytes([this.#keys.prefix, Uint8Array.from(writeTuple(parts.slice(0, i)))]);
       const type = tupleTypeOf(part);
-      const others = [between(TUPLE_TYPES.bytes.firstCode, type.firstCode), between(type.endCode, TUPLE_TYPES.boolean.endCode)];
-      const other = (await Promise.all(others.map(first))).find((key) => key !== undefined);
-      if (other === undefined) return;
+      const own = await first(withCodes(head, type.firstCode, type.endCode));
+      if (own !== undefined) this.#isConfirmed(bound, own);
+      if (own !== undefined && use === 'read') return;
       const refuse = (key: Uint8Array, which: string, remedy: string): never => {
         const where = parts.length > 1 ? `part ${i + 1} of the bound ${name}` : `the bound ${name}`;
         const stored = tupleTypesIn(key, head.length)[0]?.name ?? 'another type';
-        throw new TypeError(`${this.#label()}: ${where} is ${type.name}, but ${which} have ${stored} there; ${remedy}`);
+        throw new TypeError(`${this.#keys.label()}: ${where} is ${type.name}, but ${which} have ${stored} there; ${remedy}`);
       };
-      if ((await first(between(type.firstCode, type.endCode))) === undefined) refuse(other, 'the keys', SAME_TYPE);
-      if (deleted === undefined) return;
-      const within = await Promise.all(others.map((range) => first(narrow(range, deleted.key, endOf(deleted)))));
-      for (const key of within) if (key !== undefined) refuse(key, 'some keys in the range', BOTH_ENDS);
+      const respelled = own === undefined ? await firstRespelled(first, head, part) : undefined;
+      if (respelled !== undefined) refuse(respelled, 'the keys', SAME_TYPE);
+      if (range === undefined || isExact(name)) return;
+      for (const others of [withCodes(head, FIRST_CODE, type.firstCode), withCodes(head, type.endCode, END_CODE)]) {
+        const other = await first(narrow(others, range.key, endOf(range)));
+        if (other !== undefined) refuse(other, own === undefined ? 'the keys' : 'some keys in the range', BOTH_ENDS);
+      }
     };
     await Promise.all(parts.map(checkPart));
+  }
+
+  /** A user may have the right to a range, but not to read the keys around it. Later reads then do not ask again. */
+  async #unlessDenied(bounds: readonly Bound[], check: () => Promise<unknown>): Promise<void> {
+    try {
+      await check();
+    } catch (error) {
+      if (!(error instanceof KvError && error.reason === 'permission-denied')) throw error;
+      for (const { types } of bounds) this.#confirmed.add(types);
+    }
   }
 }
 
 const SAME_TYPE = 'pass a bound of that type. A Date counts as a number, and json() stores one as its toISOString()';
-const BOTH_ENDS = 'nothing was deleted. Bound both ends of the range with one type, as { gte: -Infinity, lt: 5 } does';
+const BOTH_ENDS = 'pass a bound of that type, or bound both ends of the range with one type, as { gte: -Infinity, lt: 5 } does';
 
+const FIRST_CODE = TUPLE_TYPES.bytes.firstCode;
+const END_CODE = TUPLE_TYPES.boolean.endCode;
+const NUMBERS = [TUPLE_TYPES.string, TUPLE_TYPES.bigint, TUPLE_TYPES.number];
+const BOOLEANS = [TUPLE_TYPES.string, TUPLE_TYPES.boolean];
+const NUMBER_OR_ISO_DATE = /^(-?\d+(\.\d+)?$|\d{4}-\d\d(-\d\d|$))/;
+
+/** Returns the types in which a value like this is commonly written, if there are several. A date is a number. */
+function spellingsOf(part: TuplePart): readonly TupleType[] | undefined {
+  if (typeof part === 'object') return undefined;
+  if (typeof part === 'boolean' || part === 'true' || part === 'false') return BOOLEANS;
+  return typeof part !== 'string' || NUMBER_OR_ISO_DATE.test(part) ? NUMBERS : undefined;
+}
+
+/** Returns a key that has a value like `part` after `head`, but in another type. One key of each type stands for all. */
+async function firstRespelled(
+  first: (range: Range | undefined) => Promise<Uint8Array | undefined>,
+  head: Uint8Array,
+  part: TuplePart,
+): Promise<Uint8Array | undefined> {
+  const spellings = spellingsOf(part);
+  for (const type of spellings ?? []) {
+    if (type === tupleTypeOf(part)) continue;
+    const all = withCodes(head, type.firstCode, type.endCode);
+    const isText = type === TUPLE_TYPES.string;
+    // A placeholder such as '' or '-' sorts before the digits.
+    const key = await first(isText ? narrow(all, concatBytes([head, Uint8Array.of(type.firstCode), utf8('0')])) : all);
+    if (key === undefined) continue;
+    if (!isText || spellingsOf(fromUtf8(key.subarray(head.length + 1, key.indexOf(0, head.length)))) === spellings) return key;
+  }
+  return undefined;
+}
+
+/** Returns the keys whose part after `head` has a type code of at least `from` and less than `to`. */
+function withCodes(head: Uint8Array, from: number, to: number): Range | undefined {
+  return from < to ? { key: concatBytes([head, Uint8Array.of(from)]), rangeEnd: concatBytes([head, Uint8Array.of(to)]) } : undefined;
+}
+
+/** Such a bound selects no key of another type. */
+const isExact = (name: string): boolean => name === 'key' || name === 'prefix';
 const namesOf = (types: readonly TupleType[]): string => types.reduce((names, { name }) => `${names}${name},`, '');
 const endOf = ({ rangeEnd }: Range): Uint8Array | undefined => (rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd);
 
@@ -110,13 +175,4 @@ async function firstKeyIn(session: Session, range: Range | undefined, reading: R
   if (range === undefined) return undefined;
   const request = { rangeEnd: range.rangeEnd, limit: 1, keysOnly: true, skipCount: true, revision: reading.at ?? 0 };
   return (await session.readInBulk(reading, (call) => session.client.get(range.key, { ...request, ...call }))).kvs[0]?.key;
-}
-
-/** A user may have the right to a range, but not to read the keys around it. */
-async function unlessDenied(check: () => Promise<unknown>): Promise<void> {
-  try {
-    await check();
-  } catch (error) {
-    if (!(error instanceof KvError && error.reason === 'permission-denied')) throw error;
-  }
 }

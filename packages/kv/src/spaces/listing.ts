@@ -82,7 +82,7 @@ export interface Source<R extends { readonly key: Uint8Array }, T> {
   /** Validates the options, and returns their range, or undefined if it is empty. */
   range(): Range | undefined;
   scan(range: Range, isDescending: boolean): AsyncIterable<Chunk<R>>;
-  /** Checks the types of the bounds after a chunk was read, whose first key is `found`. */
+  /** Checks the types of the bounds after a chunk was read, whose first key is `found`, or for an empty range. */
   readonly checkBounds?: ((found: Uint8Array | undefined) => Promise<void> | undefined) | undefined;
   readonly decode: (row: R) => T | typeof SKIPPED;
 }
@@ -107,7 +107,8 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
   async function* read(): AsyncGenerator<T, void, undefined> {
     const range = source.range();
     let remaining = limitOf(options);
-    if (range === undefined || remaining === 0) return;
+    if (range === undefined) return await source.checkBounds?.(undefined);
+    if (remaining === 0) return;
     for await (const { pairs } of source.scan(range, options.reverse ?? false)) {
       const checking = source.checkBounds?.(pairs[0]?.key);
       if (checking !== undefined) await checking;
@@ -122,6 +123,7 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
   async function take(range: Range | undefined, isDescending: boolean): Promise<Taken<T>> {
     const limit = limitOf(options);
     const taken: Taken<T> = { items: [], revision: 0 };
+    if (range === undefined) await source.checkBounds?.(undefined);
     if (range === undefined || limit === 0) return taken;
     for await (const { pairs, revision, more } of source.scan(range, isDescending)) {
       const checking = source.checkBounds?.(pairs[0]?.key);
@@ -185,7 +187,10 @@ export async function count<V, K>(ns: Namespace<V, K>, options: CountOptions<K>)
   const { session } = ns;
   const { at } = checkOptions('count', options, COUNT_OPTIONS);
   const range = ns.range(options);
-  if (range === undefined) return 0;
+  if (range === undefined) {
+    await ns.boundTypes?.checkRead(session, options, options);
+    return 0;
+  }
   const request = { rangeEnd: range.rangeEnd, countOnly: true, revision: at === undefined ? 0 : checkRevision(at) };
   const response = await session.read(options, (signal) => session.client.get(range.key, { ...request, ...signal }));
   await ns.boundTypes?.checkRead(session, options, options);

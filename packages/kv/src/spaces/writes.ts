@@ -163,14 +163,21 @@ export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, option
   checkClear(bounds, options);
   const { session } = ns;
   const range = ns.range(bounds);
-  if (range === undefined) return checkClaim(session, options).then(() => 0);
+  if (range === undefined) return clearNothing(ns, bounds, options);
   const conditions = claimConditions(options.holding);
   const [deleted, ordered] = [companions?.deleted.range(bounds), companions?.ordered.range(bounds)];
   return session.order.deleteRanges(ordered ? [range, ordered] : [range], options, async () => {
-    if (ns.boundTypes !== undefined) await ns.boundTypes.checkDeletion(session, bounds, range, options);
+    if (ns.boundTypes !== undefined) await ns.boundTypes.checkDeletion(session, bounds, options);
     const further = companions && deleted ? await companions.checkClear(range, deleted, options) : [];
     return deleteRange(session, [...conditions, ...further], range, deleted, options);
   });
+}
+
+/** Bounds may describe an empty range only because of their types, as '9' to '10' does. */
+export async function clearNothing<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, options: Guard): Promise<number> {
+  await ns.boundTypes?.checkDeletion(ns.session, bounds, options);
+  await checkClaim(ns.session, options);
+  return 0;
 }
 
 /** Returns the number of keys that it has deleted in `range`. */
