@@ -507,6 +507,8 @@ test('a process that does not migrate compares an index once if the text of its 
   const minified = (a: User): string => a.email;
   const first = launch(minified);
   assert.equal(await scansIn(() => Promise.all([first.by.email.find('1@'), first.set('1', user('a')), first.by.email.count()])), 1);
+  assert.equal(await scansIn(() => first.delete('1')), 0);
+  assert.equal(await scansIn(() => launch(minified).migrate()), 1);
   assert.equal(await scansIn(() => launch(minified).delete('1')), 0);
 
   const edited = launch(({ email }) => email.replace(/^140@/, 'x'));
@@ -519,6 +521,19 @@ test('a process that does not migrate compares an index once if the text of its 
   await edited.verify({ repair: true });
   assert.equal((await edited.by.email.find('x'))?.[0], '1140');
   await assert.rejects(users.set('1', user('140@')), rejection);
+});
+
+test('a read by an edited function that still agrees with every record does not spare it the comparison of a later start', async (t) => {
+  const { kv, users } = await setUpUsers(t);
+  await fill(users, 150);
+  const email = { key: (value: User) => value.email.toLowerCase(), unique: true };
+  const edited = () => indexed(kv.space('users/', json<User>()), { version: 1, indexes: { ...INDEXES, email } });
+  assert.equal((await edited().by.email.find('1@'))?.[0], '1001');
+
+  // The record and its entry lie in the middle, where no sample reaches.
+  await users.set('1075x', user('5@X'));
+  await assert.rejects(edited().migrate(), { kind: 'incomplete', index: 'email' });
+  await assert.rejects(edited().set('twin', user('5@X')), { kind: 'incomplete', index: 'email' });
 });
 
 test('a process whose migration a restore has taken back writes only after it has migrated again', async (t) => {

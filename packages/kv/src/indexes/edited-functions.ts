@@ -1,10 +1,10 @@
 // Keeps a process from using an index that another function has built, even if it never calls `migrate`.
 //
 // Before its first use of a definition, a process looks for the text of its functions among those that are known to match
-// (checked-functions.ts). Unknown text may be a bundler's work, so the index is compared with the records, and the text is then
-// stored. Unlike `migrate`, this repairs nothing, because it runs in the turn of a write that a repair might have to wait for.
+// (checked-functions.ts). Unknown text may be a bundler's work, so the index is compared with the records. Unlike `migrate`, this
+// repairs nothing, because it runs in the turn of a write that a repair might have to wait for. Nor does it store the text: an edited
+// function may agree with today's records, and `migrate` must still compare those that exist when it is deployed.
 import type { Call } from '../call.ts';
-import { commit } from '../spaces/commit.ts';
 import { readLatest } from '../spaces/reads.ts';
 import { Superseded } from './backfill.ts';
 import { CheckedFunctions } from './checked-functions.ts';
@@ -70,26 +70,17 @@ async function checkOnce<V, K>(table: Table<V, K>, view: View<V>, call: Call): P
 /** No caller's signal ends it, because others may be waiting too. */
 async function compare<V, K>(table: Table<V, K>, view: View<V>, suspects: readonly DeclaredIndex<V>[]): Promise<Evidence | undefined> {
   try {
-    let isClean = true;
     for await (const { mismatches } of new Mismatches(table, { ...view, complete: suspects }, {}).all()) {
-      isClean &&= mismatches.length === 0;
       const mismatch = mismatches.find((each) => blamesFunction(each, false, true));
       if (mismatch === undefined) continue;
       const keys = [mismatch.recordKey, mismatch.entryKey];
       return { error: () => errorOf(mismatch), keys, revisions: await revisionsOf(table, keys, {}) };
     }
-    // Storing the text only spares other processes the comparison. If it is missing, `migrate` makes one, and repairs the rest.
-    if (isClean) await storeText(table, view, suspects).catch(() => undefined);
     return undefined;
   } catch (error) {
     comparisons.delete(view);
     throw error;
   }
-}
-
-async function storeText<V, K>(table: Table<V, K>, view: View<V>, indexes: readonly DeclaredIndex<V>[]): Promise<void> {
-  const checked = await CheckedFunctions.read(table, {});
-  await commit(table.session, [view.condition], [checked.adding(indexes)], {});
 }
 
 async function revisionsOf<V, K>({ session }: Table<V, K>, keys: readonly Uint8Array[], call: Call): Promise<string> {
