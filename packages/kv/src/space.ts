@@ -107,9 +107,11 @@ export interface Space<V, K = string, In = never> {
    * on the new value, so it must have no side effects. It must be synchronous and must not return undefined.
    * Concurrent updates of one key in one process share a commit, and watches see only the last of their values.
    *
+   * A stored field that the codec's schema does not know stays with its object, unless the result sets it to `undefined`.
+   *
    * @returns The value that was written.
-   * @throws {@link KvError} `conflict` if conflicts persist for 10 s, `lost` if `holding` is no longer held, or
-   * `unreadable`.
+   * @throws {@link KvError} `conflict` if conflicts persist for 10 s, `lost` if `holding` is no longer held, `unreadable`, or
+   * `refused` if it is unclear what has become of an object with such a field.
    * @example
    * ```ts
    * import { json } from 'distrokv';
@@ -455,7 +457,7 @@ export interface Transaction<V, K = string, In = never> {
   list(options?: Bounds<K> & { readonly limit?: number | undefined; readonly reverse?: boolean | undefined }): Promise<[K, V][]>;
   /**
    * Buffers a write. For `ttl`, see {@link SetOptions.ttl}. If the transaction has read the key and not deleted it since, the
-   * record keeps the stored fields that a schema does not know.
+   * record keeps the stored fields that a schema does not know, as in {@link Space.update}.
    */
   set(key: K, value: Written<V, In>, options?: { readonly ttl?: Ttl | 'keep' | undefined }): void;
   /**

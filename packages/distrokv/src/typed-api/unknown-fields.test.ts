@@ -86,7 +86,7 @@ test('they follow an unchanged item of a list, and a change that leaves their it
   for (const [stored, changed, wanted] of cases) {
     const updating = afterUpdate(kv, codec, stored, () => changed);
     if (wanted !== undefined) assert.deepEqual(await updating, wanted);
-    else await assert.rejects(updating, { code: 'refused', message: /"records\/a" has the field "gift"/ });
+    else await assert.rejects(updating, { code: 'refused', message: /"records\/a" has the field "\d\.gift"/ });
   }
 });
 
@@ -130,16 +130,147 @@ test('a transaction drops them if it deletes the record first, and rejects a wri
   await assert.rejects(writeBack(Object), { name: 'TypeError', message: /call tx\.delete\(key\) before tx\.set/ });
   await writeBack((account) => Object.assign(account, { logins: 1 }));
   assert.equal(await kv.get('accounts/ada'), '{"email":"a","logins":1,"password":"secret"}');
+  await kv.set('accounts/ada', '{"email":"a","logins":1,"password":"secret","plan":1}', { ttl: 'keep' });
+  await writeBack((account) => Object.assign(account, { password: undefined }));
+  assert.equal(await kv.get('accounts/ada'), '{"email":"a","logins":1,"plan":1}');
   await writeBack(Object, true);
   assert.equal(await kv.get('accounts/ada'), '{"email":"a","logins":1}');
   assert.notEqual((await accounts.entry('ada')).expires, undefined);
   await writeBack(Object);
 });
 
-test('a rewrite keeps them, and removes a field that its schema has', async (t) => {
+test('every call that keeps them removes one that is set to undefined', async () => {
+  await using kv = await memoryStore();
+  const plain = kv.space('plain/', strict(Person));
+  const withIndex = indexed(kv.space('indexed/', strict(Person)), { version: 1, indexes: {} });
+  await withIndex.migrate();
+  const fresh = { email: 'a', logins: 0 };
+  const cleaned = { ...fresh, password: undefined };
+  for (const [key, space] of [
+    ['plain/a', plain],
+    ['indexed/a', withIndex],
+  ] as const) {
+    const calls = [
+      () => space.update('a', (old) => ({ ...(old as Account), password: undefined })),
+      async () => space.set('a', cleaned, { ifRevision: (await space.entry('a')).revision }),
+      () => (space as Space<Account>).transaction((tx) => tx.get('a').then(() => tx.set('a', cleaned))),
+    ];
+    for (const call of calls) {
+      await kv.set(key, JSON.stringify({ ...fresh, password: 'secret', plan: 1 }));
+      await call();
+      assert.equal(await kv.get(key), JSON.stringify({ ...fresh, plan: 1 }));
+    }
+  }
+});
+
+test('they follow an object that has certainly moved, and a change that may have made it another one rejects', async (t) => {
   const { kv } = await setUp(t);
+  const Thing = z.object({ id: z.int(), note: z.string().optional(), part: z.object({ size: z.int() }).optional() });
+  const Payment = z.discriminatedUnion('type', [
+    z.object({ type: z.literal('card'), last4: z.string() }),
+    z.object({ type: z.literal('bank'), iban: z.string() }),
+    z.object({ type: z.literal('cash') }),
+  ]);
+  const Board = z.object({ a: Thing, b: Thing, todo: z.array(Thing), done: z.array(Thing), pay: Payment }).partial();
+  const codec = strict(Board) as Codec<object>;
+  const [one, two, part] = [{ id: 1 }, { id: 2 }, { size: 1 }];
+  const [oneX, twoX, partX] = [{ id: 1, x: 1 }, { id: 2, x: 2 }, { size: 1, x: 3 }]; // prettier-ignore
+  const [card, bank] = [{ type: 'card', last4: '1', x: 1 }, { type: 'bank', iban: 'DE' }]; // prettier-ignore
+  const cases: Record<string, readonly [stored: object, changed: object, wanted?: object]> = {
+    'an edit': [{ a: oneX, b: twoX }, { a: { id: 3, note: 'n' }, b: two }, { a: { id: 3, note: 'n', x: 1 }, b: twoX }],
+    'an edit that makes two equal': [{ a: oneX, b: twoX }, { a: { id: 2 }, b: two }, { a: { id: 2, x: 1 }, b: twoX }],
+    'an edit within a member': [{ pay: card }, { pay: { type: 'card', last4: '2' } }, { pay: { ...card, last4: '2' } }],
+    'a move to another list': [{ todo: [oneX, twoX], done: [] }, { todo: [two], done: [one] }, { todo: [twoX], done: [oneX] }],
+    'a move to another key': [{ a: { ...oneX, part: partX } }, { b: { ...one, part } }, { b: { ...oneX, part: partX } }],
+    'a removal beside something new': [{ a: oneX }, { pay: bank }, { pay: bank }],
+    'a removal from one item': [{ todo: [oneX, twoX] }, { todo: [{ ...one, x: undefined }, two] }, { todo: [one, twoX] }],
+    'a removal from an edited item': [{ todo: [oneX] }, { todo: [{ ...two, x: undefined }] }, { todo: [two] }],
+    'a removal in a switch': [{ pay: card }, { pay: { ...bank, x: undefined } }, { pay: bank }],
+    'a removal from one of two edited items': [{ todo: [oneX, twoX] }, { todo: [{ id: 3, x: undefined }, { id: 4 }] }],
+    'a switch': [{ pay: card }, { pay: bank }],
+    'a switch to fewer fields': [{ pay: card }, { pay: { type: 'cash' } }],
+    'a switch to more fields': [{ pay: { type: 'cash', x: 1 } }, { pay: bank }],
+    'a swap': [{ a: oneX, b: twoX }, { a: two, b: one }],
+    'a swap of parents': [{ a: { ...one, part: partX }, b: { ...two, part } }, { a: { ...two, part }, b: { ...one, part } }],
+    'a move onto it': [{ a: oneX, b: two }, { a: two }],
+    'a move onto another': [{ a: oneX, b: two }, { b: one }],
+    'a copy onto it': [{ a: oneX, b: twoX }, { a: two, b: two }],
+    'a move that leaves a successor': [{ a: oneX, done: [] }, { a: two, done: [one] }],
+    'a move with an edit': [{ todo: [oneX] }, { done: [{ ...one, note: 'n' }] }],
+    'a move of one of two equals': [{ a: oneX, b: one }, { done: [one] }],
+    'a new item with an equal part': [{ todo: [{ ...one, part: partX }] }, { todo: [{ ...two, part }] }],
+  }; // prettier-ignore
+  for (const [name, [stored, changed, wanted]] of Object.entries(cases)) {
+    const updating = afterUpdate(kv, codec, stored, () => changed);
+    if (wanted !== undefined) assert.deepEqual(await updating, wanted, name);
+    else await assert.rejects(updating, { code: 'refused', message: /has the field "[\w.]+\.x"/ }, name);
+  }
+});
+
+test('one is kept although the schema renames a field of the same name elsewhere', async (t) => {
+  const { kv } = await setUp(t);
+  const pet = z.object({ kind: z.string() });
+  const Old = z.object({ name: z.string(), pet }).transform(({ name, ...rest }) => ({ fullName: name, ...rest }));
+  const codec = strict(z.union([z.object({ fullName: z.string(), pet }), Old]));
+  const tom = { kind: 'cat', name: 'Tom' };
+  assert.deepEqual(await afterUpdate(kv, codec, { name: 'Ada', pet: tom }, (old) => old), { fullName: 'Ada', pet: tom });
+});
+
+test('the work of an update grows linearly with the items that have one', async (t) => {
+  const { kv } = await setUp(t);
+  let reads = 0;
+  const counted = (item: object): object =>
+    new Proxy(item, {
+      get(target, name): unknown {
+        reads++;
+        return Reflect.get(target, name);
+      },
+    });
+  const format = {
+    encode: (data: unknown) => json().encode(data),
+    decode: (bytes: Uint8Array) => (json().decode(bytes) as object[]).map(counted),
+  };
+  const codec = strict(z.array(z.object({ id: z.int() })), { format });
+  const readsFor = async (length: number): Promise<number> => {
+    const items = Array.from({ length }, (_, id) => ({ id, x: id }));
+    reads = 0;
+    assert.deepEqual(await afterUpdate(kv, codec, items, (old) => old.toReversed()), items.toReversed());
+    return reads;
+  };
+  assert.ok((await readsFor(400)) < 5 * (await readsFor(100)));
+});
+
+test('an update of a record without them applies the schema no more often than a read and a write do', async (t) => {
+  const { kv } = await setUp(t);
+  let runs = 0;
+  const accounts = kv.space('accounts/', strict(Person.refine(() => ++runs)));
+  await accounts.set('ada', { email: 'a', logins: 0 });
+  const ofWrite = runs;
+  await accounts.update('ada', () => ({ email: 'a', logins: 1 }));
+  // It reads the old value, and the new one that it returns.
+  assert.equal(runs - ofWrite, ofWrite + 2);
+});
+
+test('a rewrite must remove each by name, or nothing changes, and a rollback without a rewrite keeps them', async (t) => {
+  const { kv } = await setUp(t);
+  await kv.set('products/cup', '{"price":1}');
   await kv.set('products/tea', '{"price":2,"origin":"Assam"}');
-  const space = kv.space('products/', strict(z.object({ price: z.int().optional(), cents: z.int().optional() })));
-  await indexed(space, { version: 1, indexes: {}, rewrite: ({ price = 0, cents = 100 * price }) => ({ cents }) }).migrate();
+  const Product = z.object({ price: z.int().optional(), cents: z.int().optional() });
+  const space = kv.space('products/', strict(Product));
+  const inCents = ({ price = 0, cents = 100 * price }: z.infer<typeof Product>) => ({ cents });
+  const stored = () => kv.getMany(['products/cup', 'products/tea']);
+  const before = await stored();
+
+  const silent = indexed(space, { version: 1, indexes: {}, rewrite: inCents });
+  const rejection = { name: 'TypeError', message: /"products\/tea" has the field "origin".* add it to the schema.* set it to undefined/ };
+  await assert.rejects(silent.migrate({ dryRun: true }), rejection);
+  await assert.rejects(silent.migrate({ onUnreadable: () => undefined }), rejection);
+  assert.deepEqual(await stored(), before);
+
+  const newer = kv.space('products/', strict(Product.extend({ origin: z.string().optional() })));
+  await indexed(newer, { version: 1, indexes: {}, rewrite: (old) => ({ ...inCents(old), origin: old.origin }) }).migrate();
+  await indexed(space, { version: 2, indexes: {} }).migrate();
   assert.equal(await kv.get('products/tea'), '{"cents":200,"origin":"Assam"}');
+  await indexed(space, { version: 3, indexes: {}, rewrite: (old) => ({ ...old, origin: undefined }) }).migrate();
+  assert.equal(await kv.get('products/tea'), '{"cents":200}');
 });

@@ -11,7 +11,7 @@ import { type StandardSchemaV1, validatorOf } from './standard-schema.ts';
 import { isFaultOfInput } from './strict/blame.ts';
 import { findNotPlain } from './strict/plain-data.ts';
 import { fieldsOf, tryValidate } from './strict/rejections.ts';
-import { markStripping } from './unknown-fields.ts';
+import { markStripping } from './unknown-fields/index.ts';
 
 /** A format without a schema. */
 export interface Format {
@@ -69,6 +69,6 @@ export function schemaEncoder<T>(schema: StandardSchemaV1<unknown, T>, { name, w
     checked(parse(bytes));
     return bytes;
   };
-  markStripping(encodeValue, { parse, write, resave: (data) => write(checked(data)) });
+  markStripping(encodeValue, { parse, write, validate: checked, writeOutput: write });
   return markNormalizing(encodeValue, encodeKey);
 }

@@ -1,6 +1,7 @@
 // Finds out whether a backfill would fail, without writing. It keeps the keys of unique indexes in memory.
 import { equalBytes, quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
+import { UnnamedFieldError } from '../codecs/unknown-fields/index.ts';
 import { KvError } from '../errors.ts';
 import { mapKeyOf } from '../key-range.ts';
 import { scanRange } from '../spaces/listing.ts';
@@ -34,6 +35,7 @@ export async function* faultsOf<V, K>(
       if (rewrites) value = table.rewritten(old);
       entries = entriesOf(table, indexes, { key: old.key, old, write: undefined }, table.decodeValue({ ...old, value }));
     } catch (error) {
+      if (error instanceof UnnamedFieldError) throw error;
       return error instanceof KvError ? error : unindexable(old.key, error);
     }
     if (!equalBytes(value, old.value)) table.checkIdempotent(old.key, value);

@@ -4,7 +4,7 @@ import { MAX_INDEXED_PREFIX, isGuardable } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { singleKeyRange } from '../key-range.ts';
 import { findDifference } from '../codecs/strict/plain-data.ts';
-import { keepUnknownFields } from '../codecs/unknown-fields.ts';
+import { checkRewriteNamesFields } from '../codecs/unknown-fields/index.ts';
 import { checkOptions } from '../options.ts';
 import { type Condition, type Write, commit, unchanged } from '../spaces/commit.ts';
 import { Namespace } from '../spaces/namespace.ts';
@@ -115,7 +115,9 @@ export class Table<V, K> extends Namespace<V, K> {
     if (this.rewrite === undefined) return pair.value;
     const result = this.rewrite(this.decodeValue(pair));
     checkUpdateResult(result, 'rewrite');
-    return keepUnknownFields(this.values, pair, this.encodeValue(result));
+    const encoded = this.encodeValue(result);
+    checkRewriteNamesFields(this.values, pair, { given: result, encoded });
+    return encoded;
   }
 
   /** Throws a TypeError if the rewrite changes its own result. One that throws for it damages nothing. */

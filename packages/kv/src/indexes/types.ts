@@ -41,6 +41,9 @@ export interface IndexedOptions<V, I> {
   /**
    * Converts a value to the shape of this version. {@link IndexedSpace.migrate} applies it to every record, possibly more than
    * once, so it must leave a value of the new shape as it is. `migrate` rejects a function that does not.
+   *
+   * If a record has a field that the codec's schema does not know, the result must set it to `undefined`, which removes it.
+   * Otherwise `migrate` rejects with a `TypeError` before it changes anything. To keep the field, add it to the schema.
    */
   readonly rewrite?: ((value: V) => V) | undefined;
   /**

@@ -80,7 +80,7 @@ export function writeRecord<V, K>(
 export async function set<V, K>(table: Table<V, K>, key: K, value: V, options: SetOptions): Promise<number> {
   const { write, conditions } = putOfSet(table, key, value, options);
   const { ifRevision } = options;
-  return writeRecord(table, write.key, (old) => changing(table, old, write, ifRevision), options, { required: conditions });
+  return writeRecord(table, write.key, (old) => changing(table, old, write, value, ifRevision), options, { required: conditions });
 }
 
 export async function setMany<V, K>(table: Table<V, K>, pairs: Iterable<Pair<K, V>>, options: SetManyOptions): Promise<number> {

@@ -1,6 +1,6 @@
 // The records that a transaction has read through a schema. Writing one back keeps the fields that the schema does not know.
 import { equalBytes, quote } from '@distrokv/base';
-import { keepUnknownFields } from '../codecs/unknown-fields.ts';
+import { keepUnknownFields } from '../codecs/unknown-fields/index.ts';
 import { mapKeyOf } from '../key-range.ts';
 import type { Put } from './commit.ts';
 import type { Namespace } from './namespace.ts';
@@ -24,16 +24,22 @@ export class ValuesRead {
     const record = this.#records.get(mapKeyOf(key));
     if (record === undefined) return put;
     const stored = { key, value: record.bytes };
-    const value = keepUnknownFields(ns.values, stored, put.value);
+    const value = keepUnknownFields(ns.values, stored, { given, encoded: put.value });
 
     // Such a write has no purpose but to remove those fields, which may be secret, and it must not seem to have done so.
     const isWrittenBack = value !== put.value && given === record.received && put.expiry === 'keep';
-    if (isWrittenBack && equalBytes(put.value, ns.encodeValue(ns.decodeValue({ ...stored, modRevision: 0 }))))
+    if (isWrittenBack && equalBytes(value, unchanged(ns, stored)))
       throw new TypeError(
         `set: writing ${quote(key)} back unchanged would keep the fields that its schema does not know; ` +
-          'to drop them, call tx.delete(key) before tx.set, and otherwise leave out the write',
+          'set a field to undefined to remove it, call tx.delete(key) before tx.set to replace the record, or leave out the write',
       );
     this.note(key, value);
     return { ...put, value };
   }
+}
+
+/** Returns what is stored if a record is written back as it was read. */
+function unchanged<V, K>(ns: Namespace<V, K>, stored: Pick<Put, 'key' | 'value'>): Uint8Array {
+  const given = ns.decodeValue({ ...stored, modRevision: 0 });
+  return keepUnknownFields(ns.values, stored, { given, encoded: ns.encodeValue(given) });
 }

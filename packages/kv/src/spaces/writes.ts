@@ -1,6 +1,6 @@
 // Writes outside transactions: `Space.set`, `setMany`, `delete`, `clear` and `touch`.
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
-import { isStripping, keepUnknownFields } from '../codecs/unknown-fields.ts';
+import { isStripping, keepUnknownFields } from '../codecs/unknown-fields/index.ts';
 import { KvError } from '../errors.ts';
 import { type Range, mapKeyOf, singleKeyRange } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
@@ -26,7 +26,7 @@ export async function set<V, K>(ns: Namespace<V, K>, key: K, value: V, options: 
   if (ifRevision > 0 && isStripping(ns.values))
     return session.order.write(write.key, options, async (call) => {
       const [old] = await readLatest(session, [write.key], call);
-      return (await sendPut(session, conditions, changing(ns, old, write, ifRevision), call)).header?.revision ?? 0;
+      return (await sendPut(session, conditions, changing(ns, old, write, value, ifRevision), call)).header?.revision ?? 0;
     });
   const line = session.order.tryEnter(write.key);
   if (line === undefined)
@@ -57,8 +57,9 @@ export function putOfSet<V, K>(
 }
 
 /** A `set` with `ifRevision` changes a record that the caller has read, so it keeps the fields that the schema does not know. */
-export function changing<V, K>(ns: Namespace<V, K>, old: Stored | undefined, write: Put, ifRevision: number | undefined): Put {
-  return old === undefined || old.modRevision !== ifRevision ? write : { ...write, value: keepUnknownFields(ns.values, old, write.value) };
+export function changing<V, K>(ns: Namespace<V, K>, old: Stored | undefined, write: Put, given: V, ifRevision: number | undefined): Put {
+  if (old === undefined || old.modRevision !== ifRevision) return write;
+  return { ...write, value: keepUnknownFields(ns.values, old, { given, encoded: write.value }) };
 }
 
 function sendPut(session: Session, conditions: readonly Condition[], write: Put, call: Call): Promise<Pick<pb.PutResponse, 'header'>> {

@@ -1,0 +1,123 @@
+// Keeps the stored fields that a schema does not know when a record is read, changed and written back, as SQL keeps a column
+// that a statement does not name. Another release of the application may need them.
+//
+// Three versions of the record are compared:
+//
+//   stored     { name: 'Ada', plan: 'pro' }    what the store has
+//   seen       { name: 'Ada' }                 what this release would store if it changed nothing
+//   changed    { name: 'Eve' }                 what it wants to store, to which `plan` is added
+//
+// A field is unknown if `seen` lacks it and the schema reads the same without it (probes.ts). It goes wherever its object has gone
+// (successors.ts), unless the caller has set it to `undefined` there (given.ts). If that place is in doubt, the change is refused.
+// Nothing is ever kept from the value that the caller has passed.
+import { equalBytes, quote } from '@distrokv/base';
+import { KvError } from '../../errors.ts';
+import { nameOf } from '../fields.ts';
+import { Given } from './given.ts';
+import { type Fields, partOf, setField } from './parts.ts';
+import { type Field, type Stripping, compareWithOutput, conversionsAmong, ignoredAmong, resave, toggleField } from './probes.ts';
+import { findSuccessors } from './successors.ts';
+
+/** A registered symbol, so that a store also recognizes the codec of another copy of the package. */
+const STRIPPING = Symbol.for('distrokv.stripping');
+
+type Encoding = { readonly encode: object };
+type Pair = { readonly key: Uint8Array; readonly value: Uint8Array };
+
+/** The value that a caller wants to store, and its encoding. */
+export interface Change {
+  readonly given: unknown;
+  readonly encoded: Uint8Array;
+}
+
+/** A fault of a `rewrite`, rather than of one record. */
+export class UnnamedFieldError extends TypeError {}
+
+export function markStripping<E extends object>(encode: E, stripping: Stripping): E {
+  return Object.assign(encode, { [STRIPPING]: stripping });
+}
+
+const strippingOf = (codec: Encoding): Stripping | undefined => (codec.encode as { readonly [STRIPPING]?: Stripping })[STRIPPING];
+
+export function isStripping(codec: Encoding): boolean {
+  return strippingOf(codec) !== undefined;
+}
+
+/** Rules out unknown fields without applying the schema again. `decoded` must not have been modified since it was read from `bytes`. */
+export function mayHaveUnknownFields(codec: Encoding, bytes: Uint8Array, decoded: unknown): boolean {
+  const stripping = strippingOf(codec);
+  try {
+    return stripping !== undefined && !equalBytes(stripping.writeOutput(decoded), bytes);
+  } catch {
+    return true;
+  }
+}
+
+/** Returns the encoded value with the unknown fields of `stored`. Throws KvError `refused` if it cannot tell where one belongs. */
+export function keepUnknownFields(codec: Encoding, stored: Pair | undefined, change: Change): Uint8Array {
+  const stripping = strippingOf(codec);
+  if (stripping === undefined || stored === undefined) return change.encoded;
+  const { changed, kept, doubtful } = placeUnknownFields(stripping, stored.value, change);
+  if (doubtful !== undefined) {
+    const problem = `${describe(stored, doubtful)}, and this change may have moved or replaced the object that has it`;
+    throw new KvError('refused', `${problem}; ${REMEDIES} in the new value`, { key: stored.key });
+  }
+  for (const { target, name, value } of kept) setField(target, name, value);
+  return kept.length === 0 ? change.encoded : stripping.write(changed);
+}
+
+/** A rewrite that leaves out an unknown field may mean to remove it, or may never have heard of it. So it must remove each by name. */
+export function checkRewriteNamesFields(codec: Encoding, stored: Pair, change: Change): void {
+  const stripping = strippingOf(codec);
+  if (stripping === undefined) return;
+  const { kept, doubtful } = placeUnknownFields(stripping, stored.value, change);
+  const field = doubtful ?? kept[0];
+  if (field !== undefined) throw new UnnamedFieldError(`rewrite: ${describe(stored, field)}; ${REMEDIES} in the function's result`);
+}
+
+const describe = ({ key }: Pair, { path }: Field): string => `${quote(key)} has the field ${nameOf(path)}, which the schema does not know`;
+const REMEDIES = 'to keep the field, add it to the schema, and to remove it, set it to undefined';
+
+interface Placement {
+  /** The changed data, which has the targets. */
+  readonly changed?: unknown;
+  readonly kept: readonly (Field & { readonly target: Fields })[];
+  readonly doubtful?: Field;
+}
+
+function placeUnknownFields(stripping: Stripping, storedBytes: Uint8Array, change: Change): Placement {
+  // A record that the schema rejects has not been read, and is being replaced.
+  const seenBytes = resave(stripping, storedBytes);
+  if (seenBytes === undefined || equalBytes(seenBytes, storedBytes)) return { kept: [] };
+  const stored = stripping.parse(storedBytes);
+  const seen = stripping.parse(seenBytes);
+  const { stripped, origins } = compareWithOutput(stored, seen);
+  const unknown = ignoredAmong(stripping, stored, stripped, (field) => toggleField(field.stored, field));
+  if (unknown.length === 0) return { kept: [] };
+
+  const changed = stripping.parse(change.encoded);
+  const given = new Given(change.given, changed);
+  const successors = findSuccessors(seen, changed, {
+    storedOf: (object) => origins.get(object),
+    isCopy: (object) => given.isShared(object),
+    conversionsAmong: (edits) => conversionsAmong(stripping, { before: seen, after: changed }, edits),
+  });
+
+  // It does not matter which candidate is the successor if the caller has removed the field from all of them.
+  const removals = new Map<readonly Fields[], Map<string, boolean>>();
+  const isRemovedFromAll = (group: readonly Fields[], name: string): boolean =>
+    removals.getOrInsert(group, new Map()).getOrInsertComputed(name, () => group.every((object) => given.removes(object, name)));
+  const kept: Placement['kept'][number][] = [];
+  for (const field of unknown) {
+    const successor = successors.get(field.seen) ?? { candidates: [] };
+    if ('candidates' in successor) {
+      if (!successor.candidates.every((group) => isRemovedFromAll(group, field.name))) return { kept: [], doubtful: field };
+      continue;
+    }
+    const target = successor.certain;
+    if (given.mayRemove(target, field.name)) return { kept: [], doubtful: field };
+    if (!given.removes(target, field.name) && partOf(target, field.name) === undefined) kept.push({ ...field, target });
+  }
+  // A field must not override the change, as the stale one of a field's two names could.
+  return { changed, kept: ignoredAmong(stripping, changed, kept, (field) => toggleField(field.target, field)) };
+}
