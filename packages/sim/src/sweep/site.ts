@@ -1,6 +1,6 @@
 // The cluster of one cell of a sweep, and the stores and clients that use it.
 import { defined, fromUtf8 } from '@distrokv/base';
-import { type Client, type ClientOptions, createClient, mvccpb } from '@distrokv/client';
+import { type Client, type ClientOptions, ClientError, createClient, mvccpb } from '@distrokv/client';
 import { type Env, createMemoryEnv } from '@distrokv/env';
 import { type Store, type StoreParts, storeOn } from '@distrokv/kv';
 import type { Method } from '@distrokv/proto';
@@ -93,18 +93,11 @@ export class Site {
   async changesAfter(revision: number, cluster: World): Promise<Change[]> {
     const client = this.client(new Link(cluster), 'root');
     await client.put(END_KEY, '');
-    const changes: Change[] = [];
-    for await (const { events } of client.watch(APP, { prefix: true, afterRevision: revision }))
-      for (const { type, kv } of events) {
-        const { key, value, lease } = kv as mvccpb.KeyValue;
-        if (fromUtf8(key) === END_KEY) return changes;
-        changes.push({
-          key: fromUtf8(key),
-          value: type === mvccpb.EventType.PUT ? fromUtf8(value) : undefined,
-          lease,
-        });
-      }
-    return changes;
+    return readChanges(client, revision).catch((error: unknown) => {
+      // A restored cluster has skipped the revisions that it has lost, and refuses a watch that starts among them.
+      if (cluster === this.world || !(error instanceof ClientError) || error.compactRevision === undefined) throw error;
+      return readChanges(client, error.compactRevision - 1);
+    });
   }
 
   async close(): Promise<void> {
@@ -114,4 +107,16 @@ export class Site {
   #env(): Env {
     return createMemoryEnv({ seed: this.world.random.uint32(), time: this.world.time });
   }
+}
+
+/** Reads the changes under `APP` after `revision`, up to `END_KEY`. */
+async function readChanges(client: Client, revision: number): Promise<Change[]> {
+  const changes: Change[] = [];
+  for await (const { events } of client.watch(APP, { prefix: true, afterRevision: revision }))
+    for (const { type, kv } of events) {
+      const { key, value, lease } = kv as mvccpb.KeyValue;
+      if (fromUtf8(key) === END_KEY) return changes;
+      changes.push({ key: fromUtf8(key), value: type === mvccpb.EventType.PUT ? fromUtf8(value) : undefined, lease });
+    }
+  return changes;
 }
