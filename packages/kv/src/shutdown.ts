@@ -61,9 +61,18 @@ interface HeldClaim {
   readonly release: () => Promise<void>;
 }
 
+/** What a test must know of a queue worker to tell whether it is idle. */
+export interface WorkerState {
+  readonly keys: QueueKeys;
+  /** Whether a call of `onFailure` is running or may be about to. */
+  isReporting(): boolean;
+  /** Whether it has no job, and may start none until the window of its rate limit ends. */
+  isRateLimited(): boolean;
+}
+
 export class Shutdown {
-  /** Each function stops a queue worker, and resolves when its handlers have returned. Its value names the worker's queue. */
-  readonly workers: Map<() => Promise<void>, QueueKeys> = new Map();
+  /** Each function stops a queue worker, and resolves when its handlers have returned. */
+  readonly workers: Map<() => Promise<void>, WorkerState> = new Map();
   /** Calls that run a callback of the application. */
   readonly callbacks: WaitGroup = new WaitGroup();
   /** The held locks and slots. They count as work if `close` has a timeout. */

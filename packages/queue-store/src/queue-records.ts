@@ -25,9 +25,14 @@ export interface Tries {
   readonly stepAttempts?: number | undefined;
   /** Set if the last run has failed outside of any step, or has exceeded a step's own timeout in its last attempt. */
   readonly ending?: 'between-steps' | 'timed-out' | undefined;
+  /** Set if the last run has failed in a step. The handler gets it if that step turns out to have no attempts left. */
+  readonly cause?: { readonly name?: string; readonly code?: string | number } | undefined;
   /** Set if the job has failed for good, and is not dead yet only because a worker's `onDead` has failed. */
   readonly isDying?: true | undefined;
 }
+
+/** What `Tries` has at the start of each step. */
+export const FIRST_ATTEMPT: Omit<Tries, 'alone'> = { attempt: 1, crashes: 0, stepAttempts: undefined, ending: undefined, cause: undefined };
 
 /** The value of `error/<id>` for a job that will be retried, and of `reason/<id>` for a dead job. */
 export interface Failure {
@@ -61,7 +66,7 @@ export function readTries({ value, version }: Pick<mvccpb.KeyValue, 'value' | 'v
 /** A run that has stored a step was the first attempt of the step after it. */
 export function triesOfNextStep(tries: Tries, storedSteps: number): Tries {
   if (storedSteps <= (tries.steps ?? 0) || tries.isDying === true) return tries;
-  return { ...tries, attempt: 1, crashes: 0, stepAttempts: undefined, ending: undefined };
+  return { ...tries, ...FIRST_ATTEMPT };
 }
 
 export function readFailure(pair: Pick<mvccpb.KeyValue, 'value'> | undefined): Failure | undefined {

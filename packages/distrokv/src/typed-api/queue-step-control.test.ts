@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { PermanentError, StepError, type StepJob, type WorkOptions, json, text } from '@distrokv/kv';
+import { PermanentError, PostponeError, StepError, type StepJob, type WorkOptions, json, text } from '@distrokv/kv';
 import { memoryCluster, memoryStore } from '../testing/index.ts';
 
 const STEPS = { steps: true } as const;
@@ -85,6 +85,166 @@ test('a final failure stays final if the handler wraps it, and keeps its name an
   assert.deepEqual([effects, dead?.error?.message], [['called', caught, caught, 'called'], 'unpaid']);
 });
 
+for (const wrapper of [new Error('unpaid'), new PostponeError('0ms')])
+  for (const next of ['nothing', 'step', 'sleep'])
+    test(`a final failure stays final as a new ${wrapper.name} after ${next}`, async (t) => {
+      const { run, effects } = await setUp(t);
+      const dead = await run(async (job) => {
+        await job.step('charge', () => Promise.reject(new PermanentError('declined'))).catch(() => undefined);
+        if (next === 'step') await job.step('release', () => assert.equal(job.attempt, 2));
+        if (next === 'sleep') await job.sleep('nap', '0ms');
+        if (effects.push('throws') === 1) throw wrapper;
+      });
+      assert.deepEqual([effects, dead?.error?.message], [['throws'], wrapper.message]);
+    });
+
+for (const limit of ['step', 'worker'])
+  test(`a step fails for its handler if the attempts of the ${limit} are lowered below those already made`, async (t) => {
+    const { kv, queue, run, effects } = await setUp(t);
+    const email = (job: StepJob, attempts?: number) =>
+      job.step('email', () => Promise.reject(Object.assign(new RangeError(`${effects.push('called')}`), { code: 7 })), { attempts });
+    {
+      await using _worker = queue.work((_, job) => email(job), { backoff: (attempt) => (attempt < 3 ? '0ms' : '1d') });
+      await queue.send('', { id: 'job' });
+      while (effects.length < 3) await kv.untilIdle();
+    }
+    await queue.runNow('job');
+    const outcome = await run(
+      (job) => email(job, limit === 'step' ? 2 : undefined).catch(({ name, code }: StepError) => effects.push(name, code)),
+      limit === 'worker' ? { attempts: 1 } : {},
+    );
+    assert.deepEqual([outcome, effects.slice(3)], [undefined, ['RangeError', 7]]);
+  });
+
+test('a job is dead if an error outside of any step has led its handler to other steps', async (t) => {
+  const { run, effects } = await setUp(t);
+  const dead = await run(async (job) => {
+    try {
+      assert.notEqual(effects.length, 0);
+      await job.step('ship', () => effects.push('ship'));
+    } finally {
+      await job.step('release', () => effects.push('release'));
+    }
+  });
+  assert.deepEqual(effects, ['release']);
+  assert.match(dead?.error?.message ?? '', /stored the step "release".*put the code that can fail in a step/);
+});
+
+test('a handler that waits for the lock of its abandoned run is reported', async (t) => {
+  const { kv, queue, warnings } = await setUp(t);
+  const ended = new AbortController();
+  queue.work(async (_, job) => {
+    await using _lock = await kv.lock('lock', { signal: ended.signal });
+    await job.sleep('nap', '0ms');
+  });
+  await queue.send('', { id: 'job' });
+  for (let i = 0; i < 60 && warnings.length === 0; i++) await kv.clock.advance('1s');
+  const [warning = ''] = warnings;
+  ended.abort();
+  assert.match(warning, /^job-stuck: .*job job .*take that inside a step/);
+});
+
+test('a result that is too large fails its step, whose effect no retry repeats', async (t) => {
+  const { kv, queue, run, effects } = await setUp(t);
+  const large = 'x'.repeat(256 << 10);
+  const handler = async (job: StepJob): Promise<void> => {
+    const write = job.transaction('write', (tx) => [tx.set('key', ''), large]);
+    assert.equal(await write.catch((error: StepError) => error.code), 'too-large');
+    await job.step('fetch', () => [effects.push('fetched'), large]);
+  };
+  await run(handler);
+  await queue.retry('job');
+  queue.work((_, job) => handler(job));
+  assert.match((await queue.wait('job'))?.error?.message ?? '', /^step "fetch" failed: .*the limit is 262144/);
+  assert.deepEqual([effects, await kv.get('key')], [['fetched'], undefined]);
+});
+
+test("an array keeps its named properties, and its class's getters", async (t) => {
+  const { run, effects } = await setUp(t);
+  class Rows extends Array<number> {
+    get first(): number | undefined {
+      return this[0];
+    }
+  }
+  await run(async (job) => {
+    const match = await job.step('match', () => /(?<n>\d+)/.exec('order-12'));
+    const rows = await job.step('rows', (): unknown => Object.defineProperty(Rows.of(4), 'count', { value: 1 }));
+    effects.push(match?.[1], match?.groups?.['n'], rows);
+  });
+  assert.deepEqual(effects, ['12', '12', Object.assign([4], { count: 1, first: 4 })]);
+});
+
+test('jobs that are left to another worker use no start of the rate limit, and are tried ever less often', async (t) => {
+  const { kv, queue, effects, warnings } = await setUp(t);
+  const ids = ['a', 'b', 'c'];
+  {
+    await using _worker = queue.work((_, job) => job.sleep('added', '1d'));
+    for (const id of ids) await queue.send('', { id });
+    await kv.untilIdle();
+  }
+  for (const id of ids) await queue.runNow(id);
+  await queue.send('fresh', { delay: '1s' });
+  queue.work((value) => value === 'fresh' && effects.push(value), { rateLimit: { limit: 2, window: '1h' } });
+  for (let i = 0; i < 16; i++) await kv.clock.advance('5s');
+  assert.deepEqual(effects, ['fresh']);
+  assert.ok(warnings.length <= 2 * ids.length, `${warnings.length} warnings`);
+});
+
+test('onDead commits its writes if it sends to the ID of a dead job, and the worker reports that', async (t) => {
+  const { kv, run, warnings } = await setUp(t);
+  const alerts = kv.queue('alerts', text);
+  const fail = () => Promise.reject(new PermanentError('no'));
+  alerts.work(fail);
+  await alerts.wait(await alerts.send('first', { id: 'ada' }));
+  const dead = await run(fail, { onDead: (tx) => [tx.set('refund', 'due'), tx.send(alerts, 'second', { id: 'ada' })] });
+  await kv.untilIdle();
+  assert.deepEqual([dead?.state, await kv.get('refund'), await alerts.dead.get('ada')], ['dead', 'due', 'first']);
+  assert.equal(warnings.filter((each) => /^callback-failed: .*job ada of queue alerts is dead, so nothing was sent/.test(each)).length, 1);
+});
+
+test('notify gives the same answers before and during a wait, and stores each new messageId', async (t) => {
+  const { kv, queue, effects } = await setUp(t);
+  const notifyAll = async (id: string): Promise<void> => {
+    const answers = [await queue.notify(id, 'paid', 1), await queue.notify(id, 'paid', 2)];
+    assert.deepEqual([...answers, await queue.notify(id, 'paid', 3, { messageId: '3' })], [true, false, true], id);
+  };
+  for (const id of ['early', 'waitFor', 'receive']) await queue.send(id, { id });
+  await notifyAll('early');
+  queue.work(async (id, job) => {
+    const options = { timeout: '1d' } as const;
+    const first = id === 'receive' ? await job.receive('paid', options) : (await job.waitFor('first', 'paid', options))?.value;
+    await job.sleep('nap', '1d');
+    effects.push(first, (await job.waitFor('second', 'paid', options))?.value);
+  });
+  await kv.untilIdle();
+  await queue.pause();
+  for (const id of ['waitFor', 'receive']) await notifyAll(id);
+  await queue.resume();
+  await kv.untilIdle();
+  await assert.rejects(queue.notify('waitFor', 'paid', 1), { code: 'conflict', message: /pass a messageId/ });
+  for (const id of ['early', 'waitFor', 'receive']) await queue.runNow(id);
+  await kv.untilIdle();
+  assert.deepEqual(effects, [1, 3, 1, 3, 1, 3]);
+});
+
+test('untilIdle waits for onFailure, and not for the window of a rate limit', async (t) => {
+  const { kv, queue, effects } = await setUp(t);
+  const [called, finish] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const onFailure = (): Promise<void> => {
+    called.resolve();
+    return finish.promise;
+  };
+  queue.work(() => Promise.reject(new PermanentError('no')), { onFailure });
+  await queue.send('');
+  await called.promise;
+  await assert.rejects(kv.untilIdle({ timeout: '20ms' }).finally(finish.resolve), /onFailure of queue q is still/);
+  const limited = kv.queue('limited', text);
+  limited.work((value) => void effects.push(value), { rateLimit: { limit: 1, window: '1h' } });
+  for (const value of ['a', 'b']) await limited.send(value);
+  await kv.untilIdle();
+  assert.equal(effects.length, 1);
+});
+
 test('a stored step replays whatever its arguments are now', async (t) => {
   const { run } = await setUp(t);
   let runs = 0;
@@ -111,7 +271,8 @@ test('a result that is not plain JSON is the same in every run', async (t) => {
   const cycle: Record<string, unknown> = { 2: NaN, 1: -Infinity, ['__proto__']: [undefined] };
   cycle['self'] = new Map<unknown, unknown>([[cycle, new Set([cycle, 1n])]]);
   const failure = Object.assign(new Error('no', { cause: 'why' }), { code: 7 });
-  const faithful = [[undefined, undefined], cycle, { at: new Date(5), bytes: Uint8Array.of(0, 255) }, { reason: failure }];
+  const arrays = [{ rows: Object.assign([1], { count: 1 }) }, [null, undefined, undefined, null], Array.from({ length: 20_000 })];
+  const faithful = [[undefined, undefined], cycle, { at: new Date(5), bytes: Uint8Array.of(0, 255) }, { reason: failure }, ...arrays];
   await run(async (job) => {
     const results: unknown[] = [];
     for (const [i, value] of [...faithful, new Payment()].entries())
@@ -278,9 +439,8 @@ test('a wait takes the oldest of its messages, each only once, in each round of 
   assert.deepEqual([steps?.[0]?.result, waitingFor?.messages], [{ name: 'paid', value: 5 }, ['cancelled', 'paid']]);
   await queue.runNow('job');
   await kv.untilIdle();
-  assert.deepEqual([await pay(5, 'jan'), await pay(7)], [true, true]);
+  assert.deepEqual([await pay(5, 'jan'), await pay(7), await pay(7, 'apr')], [true, false, true]);
   await kv.untilIdle();
-  await assert.rejects(pay(7), { code: 'conflict', message: /pass a messageId/ });
   await assert.rejects(pay(7, 1 as never), /messageId: expected a string/);
   await queue.pause();
   await kv.transaction((tx) => tx.notify(queue, 'job', 'paid', 7, { messageId: 'may' }));

@@ -14,19 +14,28 @@ import { decodeSchedule } from './schedules.ts';
 export function findActiveJob(stores: readonly Space<string>[]): Promise<string | undefined> {
   const sessions = stores.map((store) => namespaceOf(store).session);
   return untilNotCompacted(async () => {
+    const workers = sessions.flatMap((session) =>
+      Array.from(session.workers.values(), (state) => ({ session, state, isLimited: state.isRateLimited() })),
+    );
+    const findReport = (): string | undefined => {
+      const reporting = workers.find(({ state }) => state.isReporting());
+      return reporting && `onFailure of queue ${reporting.state.keys.name}`;
+    };
+    // One that ends during the reads may have sent a job that they miss.
+    const earlierReport = findReport();
     let revision = 0;
-    for (const session of sessions)
-      for (const keys of new Set(session.workers.values())) {
-        const latest = readerOf(session, {});
-        const at = (revision ||= (await latest(singleKeyRange(keys.paused))).header?.revision ?? 0);
-        const found = await findInQueue(session, keys, (range, options) => latest(range, { ...options, revision: at }));
-        if (found !== undefined) return `${found} of queue ${keys.name}`;
-      }
-    return undefined;
+    for (const { session, state, isLimited } of workers) {
+      const { keys } = state;
+      const latest = readerOf(session, {});
+      const at = (revision ||= (await latest(singleKeyRange(keys.paused))).header?.revision ?? 0);
+      const found = await findInQueue(session, keys, isLimited, (range, options) => latest(range, { ...options, revision: at }));
+      if (found !== undefined) return `${found} of queue ${keys.name}`;
+    }
+    return earlierReport ?? findReport();
   });
 }
 
-async function findInQueue(session: Session, keys: QueueKeys, read: QueueReader): Promise<string | undefined> {
+async function findInQueue(session: Session, keys: QueueKeys, isLimited: boolean, read: QueueReader): Promise<string | undefined> {
   // Due times are rounded up.
   const nowMs = Math.ceil(session.env.clock.wallMs());
   const [claim] = (await read(keys.range('busy'), { limit: 1, keysOnly: true })).kvs;
@@ -36,6 +45,7 @@ async function findInQueue(session: Session, keys: QueueKeys, read: QueueReader)
     const schedule = decodeSchedule(keys.idIn('schedule', key) ?? '', value);
     if (schedule !== undefined && schedule.nextMs <= nowMs && (keys.hasSteps || !schedule.hasSteps)) return `schedule ${schedule.name}`;
   }
+  if (isLimited) return undefined;
   // The jobs of a group are not due while its first one is delayed.
   const waiting = new Map<string, string>();
   const delayed = new Set<string>();

@@ -9,6 +9,7 @@ import { findTrail } from './find-job.ts';
 import type { ClaimedJob } from './job-claims.ts';
 import type { Reason } from './job-outcomes.ts';
 import { type JobFacts, statusFrom } from './job-status.ts';
+import { warnOfJob } from './job-warnings.ts';
 import type { QueueConfig } from './queue-config.ts';
 import type { DeadJob } from './types.ts';
 
@@ -35,14 +36,22 @@ export class DeathHook<T, R> {
       diagnose: (found) => condition.diagnose(found) && lost,
     }));
     let conditions = isCurrent;
+    // A refusal would keep the job from ever dying, and with it the hook's other writes, such as a refund.
+    let refusals: Error[] = [];
+    const onVoidSend = (refusal: Error): void => void refusals.push(refusal);
     const run = async (tx: Transaction<string>): Promise<void> => {
+      refusals = [];
       // The commit of a step that has timed out may still arrive, and `onDead` must not take that step for unfinished.
       const trail = job.trail && (await findTrail(session, keys, job.todo, 0, {}));
       if (trail !== undefined) conditions = [...isCurrent, nothingNewer(keys.trail(job.todo, 'step'), trail.revision)];
       await this.#call(tx, statusFrom(this.#queue, reportOfDeath(job, reason), trail) as DeadJob<T>);
     };
     try {
-      await transact(run, {}, { indexKey: keys.of('job', id), plan: () => ({ conditions, changes }) });
+      await transact(run, {}, { indexKey: keys.of('job', id), plan: () => ({ conditions, changes }), onVoidSend });
+      for (const refusal of refusals) {
+        const text = `is dead, but its onDead could not send a job: ${refusal.message}`;
+        warnOfJob(this.#queue, job, 'callback-failed', text, refusal, { callback: 'onDead' });
+      }
       return { succeeded: true };
     } catch (error) {
       if (error !== lost) throw error;

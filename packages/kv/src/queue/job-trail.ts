@@ -16,12 +16,13 @@ import {
 } from '@distrokv/queue-store';
 import type { Claim } from '../call.ts';
 import { registerClaim } from '../claims.ts';
+import { somePart } from '../codecs/strict/plain-data.ts';
 import { retryTransient } from '../coordination/retry.ts';
 import { firstKeyValue, get, getRange, isAbsent, isCreatedAt, put, rangeIn } from '../coordination/txn-builders.ts';
 import { KvError } from '../errors.ts';
 import type { ClaimedJob } from './job-claims.ts';
 import type { QueueConfig } from './queue-config.ts';
-import { resultOf, withTypes } from './step-result.ts';
+import { hasMoreThanItems, resultOf, withTypes } from './step-result.ts';
 import { MAX_TRAIL_BYTES, exactJson } from './trail-limits.ts';
 import type { TxnBatcher, TxnResult } from './txn-batcher.ts';
 
@@ -100,13 +101,14 @@ export class JobTrail {
     return this.#queue.keys.message(this.#job.todo, place);
   }
 
-  /** Returns the record of the next step. Throws a TypeError if it cannot be stored. */
+  /** Returns the record of the next step. Throws `too-large`, or a TypeError if it cannot be stored for another reason. */
   encode(name: string, facts: StepFacts): Uint8Array {
     const timeMs = Math.floor(this.#queue.session.env.clock.wallMs());
     const record = encodeStep({ index: this.#length, timeMs, ...facts });
     const bytes = this.#bytes + trailBytes(name, record);
     if (bytes <= MAX_TRAIL_BYTES) return record;
-    throw new TypeError(
+    throw new KvError(
+      'too-large',
       `the job's steps would store ${bytes} bytes, and the limit is ${MAX_TRAIL_BYTES}; store large data under a key, and return that key`,
     );
   }
@@ -169,8 +171,10 @@ export class JobTrail {
 
 function encodeStep(record: StepRecord): Uint8Array {
   try {
-    return exactJson.encode(record);
+    const plain = exactJson.encode(record);
+    if (!somePart(record.result, hasMoreThanItems)) return plain;
   } catch {
-    return encodeRecord({ ...record, ...withTypes(record.result) } satisfies StepRecord);
+    // The result is not plain JSON.
   }
+  return encodeRecord({ ...record, ...withTypes(record.result) } satisfies StepRecord);
 }

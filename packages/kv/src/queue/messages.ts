@@ -4,7 +4,8 @@
 // sender in turn requires the job and its `receive` to be unchanged, so no message falls between the two.
 //
 // A `receive` takes the first message of its name. A `waitFor` takes the next one, so a name can have several messages. They stay
-// until the job ends, and a repeated one is recognized by its `messageId` or, without that, by its value.
+// until the job ends, and a repeated one is recognized by its `messageId`. A sender cannot know which kind of wait lies ahead, so a
+// message without an ID must be the first of its name, as `receive` requires.
 import { equalBytes, utf8 } from '@distrokv/base';
 import { type Trail, hasteningOf, trailBytes } from '@distrokv/queue-store';
 import type { Call } from '../call.ts';
@@ -86,8 +87,9 @@ export async function planMessage({ session, keys }: Target, message: Message, a
     );
   const step = steps.find((each) => each.name === name);
   const last = steps.at(-1);
-  const isAwaited = last?.kind === 'receive' && !last.taken && !last.isTimedOut && (last.messages ?? [last.name]).includes(name);
   const place = { name, number: Math.max(-1, ...(messages.get(name)?.keys() ?? [])) + 1 };
+  const isWanted = last?.messages?.includes(name) ?? (last?.name === name && place.number === 0);
+  const isAwaited = last?.kind === 'receive' && !last.taken && !last.isTimedOut && isWanted;
   const idEntry = messageId === undefined ? [] : [put(keys.messageId(withSteps, place), utf8(messageId))];
   const waking = isAwaited ? hasteningOf(keys, stored, session.env.clock.wallMs()) : undefined;
   const { conditions, changes } = waking ? planOf(waking) : { conditions: [isSameJob], changes: [] };
@@ -103,7 +105,7 @@ export async function planMessage({ session, keys }: Target, message: Message, a
   };
 }
 
-/** Returns true for a message that the job has already, false for one that no step can take, and undefined for a new one. */
+/** Returns true for a message that the job has already, false for one that it refuses, and undefined for a new one. */
 function answerWithoutStoring(
   keys: Target['keys'],
   { steps, messages }: Trail,
@@ -121,10 +123,9 @@ function answerWithoutStoring(
       );
     return equalBytes(same.value, value);
   }
-  if (steps.some((step) => step.messages?.includes(name))) return undefined;
-  const receive = steps.find((step) => step.name === name && step.kind === 'receive' && step.messages === undefined);
-  const isSecond = earlier.length > 0 && (messageId === undefined || receive !== undefined);
-  return isSecond || receive?.isTimedOut === true ? false : undefined;
+  if (messageId !== undefined) return undefined;
+  const isTooLate = steps.some((step) => step.name === name && step.messages === undefined && step.isTimedOut === true);
+  return earlier.length > 0 || isTooLate ? false : undefined;
 }
 
 /** Requires that no job with this ID has appeared. */

@@ -79,6 +79,12 @@ export class StartLimiter {
     return used < this.#rate.limit ? 0 : startMs + this.#rate.windowMs - nowMs;
   }
 
+  /** Whether the worker can start no job until the window ends. */
+  isUsedUp(nowMs: number): boolean {
+    const permits = this.#permits;
+    return this.waitMs(nowMs) > 0 && (permits === undefined || permits.left === 0 || permits.untilMs <= nowMs);
+  }
+
   /** Makes one attempt to reserve up to `wanted` permits. `waitMs` must be 0. It retries through outages. */
   async reserve(wanted: number, lease: Lease, nowMs: number): Promise<void> {
     const { startMs, used } = this.#windowAt(nowMs);

@@ -3,24 +3,33 @@
 // Plain JSON is stored as it is. But the compiler also accepts `NaN`, the `[undefined, undefined]` of a `Promise.all`, an instance
 // behind an interface, and anything behind `unknown`. Such a result is stored as the nearest JSON, which people and tools can read,
 // beside a table of the parts that stand for something else. The parts are numbered in the order of a depth-first walk.
+// The entry `undefined` or `null` also holds for the later nulls, so that a long list of either needs only one.
 import { hex } from '@distrokv/base';
 import type { StepRecord } from '@distrokv/queue-store';
 import { isError } from '../codecs/error-fields.ts';
 import { MAX_DEPTH, tagOf } from '../codecs/strict/plain-data.ts';
 import { dateAt, isDate } from '../date.ts';
+import { KvError } from '../errors.ts';
 import { MAX_TRAIL_BYTES } from './trail-limits.ts';
 
 type StoredResult = Pick<StepRecord, 'result' | 'types'>;
 type Fields = Record<string, unknown>;
 
-/** Throws a TypeError if the value has a promise, or has no end. */
+/** Whether it is an array that may have named properties, as a match of a regular expression or the rows of a query do. */
+export function hasMoreThanItems(part: unknown): boolean {
+  // `Array.prototype` is an array, and the prototype of a subclass is not.
+  return Array.isArray(part) && (!Array.isArray(Object.getPrototypeOf(part)) || Object.getOwnPropertyNames(part).at(-1) !== 'length');
+}
+
+/** Throws a TypeError if the value has a promise, and `too-large` if it has no end. */
 export function withTypes(value: unknown): StoredResult {
   const types: Record<number, string | number> = {};
   const seen = new Map<unknown, number>();
   let parts = 0;
+  let meaningOfNull = 'null';
   const visit = (part: unknown, depth: number): unknown => {
     const number = parts++;
-    if (number > MAX_TRAIL_BYTES || depth > MAX_DEPTH) throw new TypeError('its result is too large or too deep to store');
+    if (number > MAX_TRAIL_BYTES || depth > MAX_DEPTH) throw new KvError('too-large', 'the value has too many parts, or is too deep');
     const earlier = seen.get(part);
     if (earlier !== undefined) {
       types[number] = earlier;
@@ -28,7 +37,8 @@ export function withTypes(value: unknown): StoredResult {
     }
     if (typeof part === 'object' && part !== null) seen.set(part, number);
     const [json, type] = nearestJson(part);
-    if (type !== undefined) types[number] = type;
+    if (type !== undefined && type !== meaningOfNull) types[number] = type;
+    if (json === null) meaningOfNull = type as string;
     if (typeof json !== 'object' || json === null) return json;
     if (Array.isArray(json)) return Array.from(json, (item) => visit(item, depth + 1));
     return Object.fromEntries(Object.entries(json).map(([name, field]) => [name, visit(field, depth + 1)]));
@@ -38,7 +48,12 @@ export function withTypes(value: unknown): StoredResult {
 
 /** Converts one level. */
 function nearestJson(part: unknown): readonly [json: unknown, type?: string] {
-  if (part === null || typeof part === 'string' || typeof part === 'boolean' || Array.isArray(part)) return [part];
+  if (part === null) return [null, 'null'];
+  if (hasMoreThanItems(part)) {
+    const names = Object.getOwnPropertyNames(part).filter((name) => name !== 'length');
+    return [{ ...Object.fromEntries((part as unknown[]).entries()), ...dataOf(part as unknown[], names) }, 'Array'];
+  }
+  if (typeof part === 'string' || typeof part === 'boolean' || Array.isArray(part)) return [part];
   if (typeof part === 'number') return Number.isFinite(part) ? [part] : [String(part), 'number'];
   if (typeof part === 'bigint') return [String(part), 'bigint'];
   if (typeof part !== 'object') return [null, 'undefined'];
@@ -54,8 +69,8 @@ function nearestJson(part: unknown): readonly [json: unknown, type?: string] {
 }
 
 /** Returns an object's fields and the values of its class's getters, which is all that a type without methods can declare. */
-function dataOf(object: object): Fields {
-  const names = new Set(Object.keys(object));
+function dataOf(object: object, ownNames = Object.keys(object)): Fields {
+  const names = new Set(ownNames);
   for (let level = Reflect.getPrototypeOf(object); level && Reflect.getPrototypeOf(level); level = Reflect.getPrototypeOf(level))
     for (const [name, descriptor] of Object.entries(Object.getOwnPropertyDescriptors(level))) if ('get' in descriptor) names.add(name);
   const fields = Array.from(names, (name) => [name, readOrSkip(object, name)] as const);
@@ -74,8 +89,10 @@ function readOrSkip(object: object, name: string): unknown {
 export function resultOf({ result, types }: StoredResult): unknown {
   if (types === undefined) return result;
   const parts: unknown[] = [];
+  let meaningOfNull = 'null';
   const visit = (json: unknown): unknown => {
-    const type = types[parts.length];
+    const type = types[parts.length] ?? (json === null ? meaningOfNull : undefined);
+    if (json === null && typeof type === 'string') meaningOfNull = type;
     const part = typeof type === 'number' ? parts[type] : withoutContents(json, type);
     parts.push(part);
     if (typeof json !== 'object' || json === null) return part;
@@ -98,6 +115,7 @@ const CONSTRUCTORS: Readonly<Record<string, (text: string) => unknown>> = {
   bigint: BigInt,
   Date: (text) => dateAt(Number(text)),
   Uint8Array: (text) => Uint8Array.fromHex(text),
+  Array: () => [],
   Map: () => new Map(),
   Set: () => new Set(),
   Error: () => new Error(),

@@ -10,9 +10,10 @@ import { mapKeyOf } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import { unchanged } from '../spaces/commit.ts';
-import { type PlannedJob, asOneOperation, checkNotDead, deadKeysOf, mergeSends, planSend } from './enqueue.ts';
+import { type PlannedJob, asOneOperation, deadError, deadKeysOf, findDead, mergeSends, planSend } from './enqueue.ts';
 import { findJobAt } from './find-job.ts';
 import { type Decision, absenceOf, newMessage, planMessage } from './messages.ts';
+import type { OwnJob } from './queue-config.ts';
 import { partsOf } from './queue.ts';
 import { type Plan, planOf } from './requests.ts';
 import { type NewJob, putJob, removeLeftovers } from './send.ts';
@@ -36,18 +37,17 @@ export class TransactionJobs {
   readonly #session: Session;
   readonly #options: Call;
   readonly #read: ReadAt;
-  /** See `OwnJob`. */
-  readonly #ownIndexKey: Uint8Array | undefined;
+  readonly #own: OwnJob | undefined;
   /** By index key. */
   readonly #jobs = new Map<string, Calls>();
   /** The sends that are a plain put, which the transaction buffers itself. */
   readonly #puts: NewJob[] = [];
 
-  constructor(session: Session, options: Call, read: ReadAt, ownIndexKey: Uint8Array | undefined) {
+  constructor(session: Session, options: Call, read: ReadAt, own: OwnJob | undefined) {
     this.#session = session;
     this.#options = options;
     this.#read = read;
-    this.#ownIndexKey = ownIndexKey;
+    this.#own = own;
   }
 
   get indexKeys(): Uint8Array[] {
@@ -103,9 +103,15 @@ export class TransactionJobs {
     const all = [...this.#jobs.values()];
     const ignoring = all.flatMap(({ send, cancel }) => (send?.isNamed && send.onDuplicate === 'ignore' && !cancel ? [send] : []));
     // A small transaction saves the read: it requires that no dead job has such an ID, and finds out why if it has to run again.
-    const compares = !isRetry && otherKeys + all.length <= SMALL_TRANSACTION_KEYS;
-    if (!compares) await checkNotDead(this.#session, ignoring, this.#options);
-    const planned = (await Promise.all(all.map((calls) => this.#planOne(calls)))).flat();
+    const onVoidSend = this.#own?.onVoidSend;
+    const compares = !isRetry && onVoidSend === undefined && otherKeys + all.length <= SMALL_TRANSACTION_KEYS;
+    const dead = compares ? [] : await findDead(this.#session, ignoring, this.#options);
+    for (const job of dead) {
+      if (onVoidSend === undefined) throw deadError(job);
+      onVoidSend(deadError(job));
+    }
+    const kept = all.filter(({ send }) => send === undefined || !dead.includes(send));
+    const planned = (await Promise.all(kept.map((calls) => this.#planOne(calls)))).flat();
     const [first, ...rest] = planned;
     if (!compares || first === undefined) return planned;
     return [{ ...first, conditions: [...first.conditions, ...ignoring.flatMap(deadKeysOf).map((key) => unchanged(key, 0))] }, ...rest];
@@ -121,7 +127,7 @@ export class TransactionJobs {
   }
 
   #checkNotOwn(method: 'send' | 'cancel', indexKey: Uint8Array, id: string): void {
-    if (this.#ownIndexKey === undefined || !equalBytes(indexKey, this.#ownIndexKey)) return;
+    if (this.#own === undefined || !equalBytes(indexKey, this.#own.indexKey)) return;
     const remedy =
       method === 'send' ? 'give the new job another ID' : 'return from the handler to end a job, or let keepDead delete a dead one';
     throw new TypeError(`${method}: job.transaction and onDead cannot ${method} their own job ${id}; ${remedy}`);

@@ -3,7 +3,7 @@
 // Everything that a step returns or throws is mixed into a state, on which the later branches and effects depend. So a replay that
 // differs in any way from the first run shows in the effects.
 import { type Random, crc32Pure, utf8 } from '@distrokv/base';
-import { PermanentError, StepError, type StepJob, type Transaction } from '@distrokv/kv';
+import { PermanentError, PostponeError, StepError, type StepJob, type Transaction } from '@distrokv/kv';
 import { pick, range } from '../random-choice.ts';
 
 /** A `flaky` step fails in its first attempt. One that is `down` fails in each, and one that `hangs` exceeds its timeout in each. */
@@ -65,6 +65,10 @@ const resultOf = (effect: string): unknown[] => [undefined, crc32Pure(utf8(effec
 const errorOf = (behavior: Behavior): Error =>
   Object.assign(behavior === 'declined' ? new PermanentError('as planned') : new RangeError('as planned'), { code: behavior });
 
+/** Only the first kind still shows the failure that it stands for. */
+const wrap = (cause: unknown, state: number): unknown =>
+  [new Error('wrapped', { cause }), new Error('replaced'), new PostponeError('10ms')][state % 3];
+
 export async function interpret(program: Block, machine: Machine): Promise<void> {
   let state = 0;
   const taken = new Set<number>();
@@ -87,7 +91,7 @@ export async function interpret(program: Block, machine: Machine): Promise<void>
         mix([error instanceof StepError, (error as StepError).name, (error as StepError).code]);
         machine.enter(`catch ${name}:${state}`);
         await runBlock(statement.handler, `${name}c`);
-        if (statement.after !== 'continue') throw statement.after === 'wrap' ? new Error('wrapped', { cause: error }) : error;
+        if (statement.after !== 'continue') throw statement.after === 'wrap' ? wrap(error, state) : error;
       } finally {
         machine.enter(`finally ${name}:${state}`);
         await runBlock(statement.cleanup, `${name}f`);
