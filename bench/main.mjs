@@ -18,6 +18,7 @@ const summaries = {
   light: 'light loads and an idle cluster in alternating blocks, compared with etcd or with a commit',
   memory: 'the memory of a cluster that is never busy and never idle, compared with etcd',
   'embedded-memory': 'the memory of an application whose embedded store is lightly used',
+  bucket: 'the latency, the cost and the deployments of a store whose writes wait for a bucket',
   'embedded-backup': "an embedded store's backups through kills, the cost of a snapshot, and a start without either",
   restart: 'the time until members serve again after a crash, compared with etcd on the same data',
   migration: 'the pause of writes while a running etcd is moved to three members',

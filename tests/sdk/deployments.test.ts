@@ -1,5 +1,6 @@
 // An application on a host without a lasting disk: each deployment is a new process with an empty directory, which restores
-// its store from MinIO. Every fifth is killed. The soak runs 200, and the test prints its figures.
+// its store from MinIO. Under load, a third are closed, a third are killed, and a third are still running when the next starts.
+// The soak runs 200, or as many as the variable DISTROKV_DEPLOYMENTS says, and the test prints its figures.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,106 +15,113 @@ import { startMinio } from '../support/minio.ts';
 import { unless } from '../support/programs.ts';
 import { isSoak } from '../support/tier.ts';
 
-const DEPLOYMENTS = isSoak ? 200 : 10;
-const KEEP_MS = isSoak ? 10_000 : 2000;
+const DEPLOYMENTS = Number(process.env['DISTROKV_DEPLOYMENTS'] ?? (isSoak ? 200 : 7));
+const KEEP_MS = 3000;
 const LIFE_MS = 500;
-/** The kills are spread over more than one interval between two uploads. */
-const KILL_AFTER_MS = [5600, 1500, 4800, 7000];
+const CALLERS = 4;
+const ENDINGS = ['close', 'kill', 'overlap'] as const;
+const REPLACED_EXIT_CODE = 3;
 
-/** Each transaction counts itself, and replaces one of a few rows. */
+/** Each caller counts its writes in a key of its own, and reports every one that is acknowledged. */
 const APPLICATION = `
   import fs from 'node:fs';
-  import { setTimeout as sleep } from 'node:timers/promises';
   import { open } from 'distrokv';
   import { s3Target } from 'distrokv/s3';
   const say = (line) => fs.writeSync(1, JSON.stringify(line) + '\\n');
-  const backup = { to: s3Target('s3://backups/shop', JSON.parse(process.argv[2])), restore: true, keep: '${KEEP_MS}ms' };
+  const [directory, options, deployment] = process.argv.slice(1);
+  const backup = { to: s3Target('s3://backups/shop', JSON.parse(options)), restore: true, keep: '${KEEP_MS}ms' };
+  const onWarning = ({ code, message }) => (code === 'replaced' ? process.exit(${REPLACED_EXIT_CODE}) : say({ code, message }));
   const startMs = performance.now();
-  const kv = await open(process.argv[1], { backup, history: '${KEEP_MS / 2}ms', onWarning: ({ message }) => say({ warning: message }) });
+  const kv = await open(directory, { backup, history: '${KEEP_MS / 2}ms', onWarning });
   let isStopping = false;
   process.stdin.on('end', () => (isStopping = true)).resume();
-  let count = Number((await kv.get('count')) ?? 0);
-  say({ restored: count, row: await kv.get('rows/' + (count % 100)), openMs: performance.now() - startMs });
-  do {
-    const revision = await kv.setMany([['count', String(++count)], ['rows/' + (count % 100), String(count)]]);
-    say({ count, revision, atMs: Date.now() });
-    await sleep(20);
-  } while (!isStopping);
+  say({ openMs: performance.now() - startMs, restored: Object.fromEntries(await Array.fromAsync(kv.list())) });
+  async function write(key) {
+    for (let count = 1; !isStopping; count++) say({ key, count, revision: await kv.set(key, String(count)), atMs: Date.now() });
+  }
+  await Promise.all(Array.from({ length: ${CALLERS} }, (_, caller) => write(deployment + '/' + caller)));
   await kv.close();`;
 
+interface Start {
+  readonly openMs: number;
+  readonly restored: Readonly<Record<string, string>>;
+}
+
 interface Write {
+  readonly key: string;
   readonly count: number;
   readonly revision: number;
   readonly atMs: number;
 }
 
-interface Deployment {
-  readonly restored: number;
-  readonly row: string | undefined;
-  readonly openMs: number;
+interface Deployment extends Start {
   readonly writes: readonly Write[];
-  readonly endMs: number;
+  /** Resolves when the process has exited. One that is left to `overlap` must do so by itself. */
+  end(ending: (typeof ENDINGS)[number]): Promise<void>;
 }
 
-async function deploy(options: object, killAfterMs: number | undefined): Promise<Deployment> {
+/** Resolves once the deployment has acknowledged a write. */
+async function deploy(options: object, number: number, signal: AbortSignal): Promise<Deployment> {
   const directory = temporaryDirectory();
-  const args = ['--input-type=module', '-e', APPLICATION, directory, JSON.stringify(options)];
-  const child = spawn(process.execPath, args, { cwd: repository, stdio: ['pipe', 'pipe', 'inherit'] });
+  const args = ['--input-type=module', '-e', APPLICATION, directory, JSON.stringify(options), String(number)];
+  const child = spawn(process.execPath, args, { cwd: repository, stdio: ['pipe', 'pipe', 'inherit'], signal });
   const closed = once(child, 'close');
-  const lines: object[] = [];
-  const output = createInterface(child.stdout).on('line', (line) => lines.push(JSON.parse(line) as object));
-  await Promise.race([once(output, 'line'), closed]);
-  await sleep(killAfterMs ?? LIFE_MS);
-  const endMs = Date.now();
-  if (killAfterMs === undefined) child.stdin.end();
-  else child.kill('SIGKILL');
-  assert.deepEqual(await closed, killAfterMs === undefined ? [0, null] : [null, 'SIGKILL']);
-  fs.rmSync(directory, { recursive: true });
-  assert.deepEqual(
-    lines.filter((line) => 'warning' in line && /backup/.test(String(line.warning))),
-    [],
-  );
-  const start = lines.find((line) => 'restored' in line) as Pick<Deployment, 'restored' | 'row' | 'openMs'>;
-  return { ...start, endMs, writes: lines.filter((line): line is Write => 'count' in line) };
+  const started = Promise.withResolvers<Start>();
+  const hasWritten = Promise.withResolvers<void>();
+  const writes: Write[] = [];
+  const failures: string[] = [];
+  createInterface(child.stdout).on('line', (text) => {
+    const line = JSON.parse(text) as Start | Write | { readonly code: string; readonly message: string };
+    if ('restored' in line) started.resolve(line);
+    else if ('count' in line) hasWritten.resolve(void writes.push(line));
+    else if (line.code.startsWith('backup-')) failures.push(line.message);
+  });
+  await Promise.race([hasWritten.promise, closed]);
+  assert.ok(writes.length > 0, `deployment ${number} has exited without a write`);
+  const end: Deployment['end'] = async (ending) => {
+    if (ending === 'close') child.stdin.end();
+    if (ending === 'kill') child.kill('SIGKILL');
+    assert.deepEqual(await closed, { close: [0, null], kill: [null, 'SIGKILL'], overlap: [REPLACED_EXIT_CODE, null] }[ending]);
+    assert.deepEqual(failures, []);
+    fs.rmSync(directory, { recursive: true });
+  };
+  return { ...(await started.promise), writes, end };
 }
 
-test('no deployment starts empty, only a kill loses writes, and the target stops growing', { skip: unless('minio') }, async (t) => {
+const median = (values: readonly number[]): string | undefined => values.toSorted((a, b) => a - b)[values.length >> 1]?.toFixed(0);
+
+test('no deployment loses an acknowledged write, and the target stops growing', { skip: unless('minio') }, async (t) => {
   await using minio = await startMinio();
   const { AWS_ENDPOINT_URL: endpoint, AWS_REGION: region, AWS_ACCESS_KEY_ID = '', AWS_SECRET_ACCESS_KEY = '' } = minio.variables;
   const options = { endpoint, region, credentials: { accessKeyId: AWS_ACCESS_KEY_ID, secretAccessKey: AWS_SECRET_ACCESS_KEY } };
   const target = s3Target('s3://backups/shop', options);
-  const samples: Record<'timelines' | 'kilobytes' | 'openMs' | 'load', number>[] = [];
-  let [previous, wasKilled, highestRevision, mostLostMs] = [undefined as Deployment | undefined, false, 0, 0];
-  for (let i = 1; i <= DEPLOYMENTS; i++) {
-    const isKilled = i % 5 === 3;
-    const deployment = await deploy(options, isKilled ? KILL_AFTER_MS[Math.floor(i / 5) % KILL_AFTER_MS.length] : undefined);
-    const { restored, row, writes, openMs } = deployment;
-    assert.equal(Number(row ?? 0), restored, 'the state is consistent');
-    assert.ok(restored >= (previous?.restored ?? 0) && (restored > 0 || i === 1), `deployment ${i} has what the last one began with`);
-    const firstLost = previous?.writes.find(({ count }) => count > restored);
-    if (previous && firstLost) {
-      assert.ok(wasKilled, `deployment ${i - 1} closed its store, and lost write ${firstLost.count}`);
-      mostLostMs = Math.max(mostLostMs, previous.endMs - firstLost.atMs);
-    }
-    assert.ok((writes[0]?.revision ?? Infinity) > highestRevision, 'no revision is used twice');
-    [previous, wasKilled, highestRevision] = [deployment, isKilled, writes.at(-1)?.revision ?? highestRevision];
+  const acknowledged = new Map<string, number>();
+  const samples = { openMs: [] as number[], overlapPauseMs: [] as number[], timelines: [] as number[], load: [] as number[] };
+  let previous = await deploy(options, 1, t.signal);
+  for (let number = 2; number <= DEPLOYMENTS; number++) {
+    const ending = ENDINGS[number % ENDINGS.length] ?? 'close';
+    await sleep(LIFE_MS + ((number * 137) % LIFE_MS));
+    if (ending !== 'overlap') await previous.end(ending);
+    const next = await deploy(options, number, t.signal);
+    if (ending === 'overlap') await previous.end(ending);
 
-    const objects = await target.list('');
-    const timelines = new Set(objects.map(({ name }) => name.slice(0, 32))).size;
-    // A slow machine makes each run longer, and so only lowers the number.
-    assert.ok(timelines <= (KEEP_MS / LIFE_MS) * (5 / 4) + 3, `${timelines} timelines after deployment ${i}`);
-    samples.push({ timelines, kilobytes: objects.reduce((sum, { bytes }) => sum + bytes, 0) / 1000, openMs, load: loadavg()[0] ?? 0 });
+    for (const { key, count } of previous.writes) acknowledged.set(key, count);
+    for (const [key, count] of acknowledged)
+      assert.ok(Number(next.restored[key]) >= count, `deployment ${number} lacks write ${count} of ${key}`);
+    const [last = assert.fail(), first = assert.fail()] = [previous.writes.at(-1), next.writes[0]];
+    assert.ok(first.revision > last.revision, 'no revision is used twice');
+
+    const timelines = (await target.directories?.())?.filter((name) => name !== 'runs').length ?? assert.fail();
+    // A slow machine makes each run longer, and so only lowers the number. Only a run that is closed is sure to prune.
+    assert.ok(timelines <= KEEP_MS / LIFE_MS + 2 * ENDINGS.length + 3, `${timelines} timelines after deployment ${number}`);
+    if (ending === 'overlap') samples.overlapPauseMs.push(first.atMs - last.atMs);
+    samples.openMs.push(next.openMs);
+    samples.timelines.push(timelines);
+    samples.load.push(loadavg()[0] ?? 0);
+    previous = next;
   }
-  t.diagnostic(`${DEPLOYMENTS} deployments; a kill lost at most the writes of ${(mostLostMs / 1000).toFixed(1)} s`);
-  for (let first = 0; first < DEPLOYMENTS; first += DEPLOYMENTS / 5) {
-    const part = samples.slice(first, first + DEPLOYMENTS / 5);
-    const medians = (['timelines', 'kilobytes', 'openMs', 'load'] as const).map(
-      (name) =>
-        `${name} ${part
-          .map((sample) => sample[name])
-          .sort((a, b) => a - b)
-          [part.length >> 1]?.toFixed(0)}`,
-    );
-    t.diagnostic(`medians of deployments ${first + 1} to ${first + part.length}: ${medians.join(', ')}`);
-  }
+  await previous.end('close');
+  t.diagnostic(`${DEPLOYMENTS} deployments kept all of ${[...acknowledged.values()].reduce((sum, count) => sum + count, 0)} writes`);
+  for (const [name, values] of Object.entries(samples))
+    t.diagnostic(`${name}: median ${median(values)}, most ${Math.max(...values).toFixed(0)}`);
 });

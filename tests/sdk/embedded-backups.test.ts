@@ -251,7 +251,7 @@ test('a lost directory is refused, and with restore: true, the processes of a sh
   const [kv, other] = await Promise.all([open(data, { ...options, onWarning }), open(data, options), startOwner(t, data, options)]);
   await checkShop(kv);
   await Promise.all([kv.close(), other.close()]);
-  assert.deepEqual([fs.readdirSync(backup.to).length, warnings], [2, []]);
+  assert.deepEqual([fs.readdirSync(backup.to).filter((name) => name !== 'runs').length, warnings], [2, []]);
 });
 
 test('many stores with backups share their listeners on the process', async (t) => {

@@ -4,10 +4,12 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { open } from 'distrokv';
+import { type KvError, type KvWarning, open } from 'distrokv';
 import { createNodeEnv } from 'distrokv/lsm';
 import { DirectoryBackupTarget } from 'distrokv/server';
 import { Distrokv, freePorts, outputOf, temporaryDirectory } from '../support/cluster.ts';
+
+const timelinesIn = (to: string): string[] => fs.readdirSync(to).filter((name) => name !== 'runs');
 
 function hostOf(t: TestContext) {
   const path = temporaryDirectory();
@@ -24,18 +26,18 @@ function hostOf(t: TestContext) {
   return { path, to, run };
 }
 
-test('the directory of an earlier run is refused, also once its timeline is gone', async (t) => {
+test('the directory of an earlier run is set aside, also once its timeline is gone', async (t) => {
   const { path, to, run } = hostOf(t);
   await run('first', 'a');
   await run('second', 'b');
-  const earlier = fs.readdirSync(to);
-  await run('third', 'c');
-  for (const stale of ['first', 'second']) await assert.rejects(run(stale, 'x'), { code: 'refused', message: /is out of date/ });
+  const earlier = timelinesIn(to);
+  const warnings: KvWarning[] = [];
+  await (await open(join(path, 'first'), { backup: { to, restore: true }, onWarning: (warning) => warnings.push(warning) })).close();
+  assert.match(warnings.find(({ code }) => code === 'directory-set-aside')?.message ?? '', /the old files are in .*damaged.1/);
+  assert.ok(fs.existsSync(join(path, 'first/damaged/1/db/manifest')));
   for (const timeline of earlier) fs.rmSync(join(to, timeline), { recursive: true });
-  await assert.rejects(run('second', 'x'), { code: 'refused', message: /is out of date.*another backup\.to/ });
-  assert.deepEqual(await run('third'), ['a', 'b', 'c']);
-  assert.deepEqual(await run('fourth'), ['a', 'b', 'c']);
-  assert.deepEqual(await run('second', undefined, { to: join(path, 'other'), restore: true }), ['a', 'b']);
+  assert.deepEqual(await run('second', 'c'), ['a', 'b', 'c']);
+  assert.deepEqual(await run('first', undefined, { to: join(path, 'other'), restore: true }), ['a', 'b']);
 });
 
 test('the directory of an earlier run serves nobody, however slow the target is', async (t) => {
@@ -46,7 +48,7 @@ test('the directory of an earlier run serves nobody, however slow the target is'
   const wasServing: boolean[] = [];
   class SlowTarget extends DirectoryBackupTarget {
     override async directories() {
-      await sleep(3500);
+      if (wasServing.length === 0) await sleep(3500);
       wasServing.push(
         await fetch(`${listen}/version`).then(
           () => true,
@@ -57,27 +59,90 @@ test('the directory of an earlier run serves nobody, however slow the target is'
     }
   }
   const backup = { to: new SlowTarget(createNodeEnv(), to), restore: true };
-  await assert.rejects(open(join(path, 'first'), { listen, backup }), { code: 'refused', message: /is out of date/ });
-  assert.deepEqual([...new Set(wasServing)], [false]);
+  await using kv = await open(join(path, 'first'), { listen, backup });
+  assert.deepEqual([wasServing[0], await kv.get('b')], [false, '']);
 });
 
-test('a directory that a script has restored opens, although the old deployment has outlasted the script', async (t) => {
+for (const shared of [false, true])
+  test(`a replaced store says so, and a reader replaces nobody, with shared: ${shared}`, async (t) => {
+    const { path, to } = hostOf(t);
+    let isOvertaken = false;
+    class OvertakenTarget extends DirectoryBackupTarget {
+      override async put(name: string, bytes: Uint8Array) {
+        // A successor's claim arrives while a write is on its way, which that successor may therefore have restored.
+        if (isOvertaken && name.includes('/segments/')) await super.put(`runs/${'9'.repeat(16)}-${'0'.repeat(16)}`, bytes);
+        return super.put(name, bytes);
+      }
+    }
+    const warnings: string[] = [];
+    const backup = { to: new OvertakenTarget(createNodeEnv(), to), restore: true };
+    const options = { shared, backup, onWarning: ({ code }: KvWarning) => warnings.push(code) };
+    const old = await open(join(path, 'old'), options);
+    const guest = shared ? await open(join(path, 'old'), options) : old;
+    await outputOf(new Distrokv(['restore', to, '--data-dir', join(path, 'copy')]));
+    await guest.set('a', '');
+
+    isOvertaken = true;
+    await assert.rejects(guest.set('b', ''), { code: 'replaced', retryable: false, maybeApplied: true });
+    for (const kv of [old, guest]) await assert.rejects(kv.set('c', ''), { code: 'replaced' });
+    await Promise.all([old.close(), guest.close()]);
+    assert.ok(warnings.includes('replaced'));
+  });
+
+test('the next owner of a shared store continues its run, and an owner that promises less is refused', async (t) => {
   const { path, to, run } = hostOf(t);
-  await run('old', 'a');
-  const old = await open(join(path, 'old'), { backup: { to, restore: true } });
-  await run('new', 'migrated');
-  await old.set('overlap', '');
-  await old.close();
-  assert.deepEqual(await run('new', 'b'), ['a', 'b', 'migrated']);
-  assert.deepEqual(await run('next'), ['a', 'b', 'migrated']);
+  const share = (backup: { restore: boolean; wait?: boolean }) => open(join(path, 'data'), { shared: true, backup: { to, ...backup } });
+  for (const backup of [{ restore: false }, { restore: true, wait: false }] as const) {
+    await using _owner = await share(backup);
+    await assert.rejects(share({ restore: true }), { code: 'refused', message: /another backup\.restore or backup\.wait/ });
+  }
+  const owner = await share({ restore: true });
+  const guest = await share({ restore: true });
+  const timelines = timelinesIn(to);
+  await owner.close();
+  await guest.set('a', '');
+  assert.deepEqual(timelinesIn(to), timelines);
+  assert.deepEqual(await run('next'), ['a']);
+  await guest.close();
+});
+
+test('with wait: false, close rejects if the target lacks writes', async (t) => {
+  const { path, to } = hostOf(t);
+  await assert.rejects(open(join(path, 'data'), { backup: { to, wait: true } }), { name: 'TypeError', message: /^backup\.wait/ });
+  const kv = await open(join(path, 'data'), { backup: { to, restore: true, wait: false }, onWarning: () => {} });
+  fs.renameSync(to, join(path, 'away'));
+  fs.writeFileSync(to, '');
+  await kv.set('a', '');
+  await assert.rejects(kv.close(), { code: 'backup-incomplete' });
+});
+
+test('while the target fails, reads work, and writes reject in time', async (t) => {
+  const trial = async (shared: boolean): Promise<void> => {
+    const { path, to } = hostOf(t);
+    let isDown = false;
+    class FailingTarget extends DirectoryBackupTarget {
+      override put(name: string, bytes: Uint8Array) {
+        return isDown ? Promise.reject(new Error('503')) : super.put(name, bytes);
+      }
+    }
+    const backup = { to: new FailingTarget(createNodeEnv(), to), restore: true };
+    await using kv = await open(join(path, 'data'), { shared, backup, onWarning: () => {} });
+    await kv.set('a', '1');
+    isDown = true;
+    await assert.rejects(kv.set('a', '2'), (error: KvError) => error.code === 'unknown-outcome' && error.maybeApplied);
+    assert.equal(await kv.get('a'), '1');
+    isDown = false;
+    await kv.set('a', '3');
+  };
+  await Promise.all([trial(false), trial(true)]);
 });
 
 test('after an overlap with a run that did not restore itself, choosing a timeline lets the deployments go on', async (t) => {
   const { path, to, run } = hostOf(t);
   await run('old', 'a', { to, restore: false });
-  const [old] = fs.readdirSync(to);
+  const [old] = timelinesIn(to);
   await run('new', 'b');
-  const chosen = fs.readdirSync(to).find((id) => id !== old) ?? '';
+  const chosen = timelinesIn(to).find((id) => id !== old) ?? '';
   await run('old', 'overlap', { to, restore: false });
   await assert.rejects(run('next'), /several clusters/);
   await outputOf(new Distrokv(['restore', to, '--timeline', chosen, '--data-dir', join(path, 'laptop')]));
@@ -85,10 +150,12 @@ test('after an overlap with a run that did not restore itself, choosing a timeli
   assert.deepEqual(await run('next'), ['a', 'b']);
 });
 
-test('neither the directory of a timeline nor a link that leads nowhere is an empty target', async (t) => {
+test('neither the parent of a backup, the directory of a timeline nor a link that leads nowhere is an empty target', async (t) => {
   const { path, to, run } = hostOf(t);
   await run('first', 'a');
-  await assert.rejects(run('second', 'b', { to: join(to, ...fs.readdirSync(to)), restore: true }), { code: 'refused' });
+  await assert.rejects(run('second', 'b', { to: join(to, ...timelinesIn(to)), restore: true }), { code: 'refused' });
+  await run('nested', 'a', { to: join(path, 'parent/shop'), restore: true });
+  await assert.rejects(run('second', 'b', { to: join(path, 'parent'), restore: true }), { code: 'refused', message: /but .*shop does/ });
   fs.symlinkSync(join(path, 'not-mounted'), join(path, 'link'), 'junction');
   for (const target of ['link', 'link/shop'])
     await assert.rejects(run('second', 'b', { to: join(path, target), restore: true }), { code: 'refused', message: /cannot be read/ });

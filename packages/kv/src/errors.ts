@@ -14,10 +14,12 @@ export type { KvErrorReason, LimitRemedies };
  * - `unreadable`: the codec cannot decode the key or value stored under `key`.
  * - `too-large`: a value or a transaction exceeds the server's limit.
  * - `locked`: the data directory is already open, or `close` could not release it because its disk hangs.
+ * - `replaced`: the store has `backup.restore`, and a later start has taken it over. No call will succeed again, so exit.
+ * - `backup-incomplete`: the store has `backup.restore`, and `close` has left writes out of its backup.
  *
  * A read with `at` also fails with `compacted` if that revision has been compacted.
  */
-export type KvErrorCode = ClientErrorCode | 'conflict' | 'busy' | 'unreadable' | 'too-large' | 'locked';
+export type KvErrorCode = ClientErrorCode | 'conflict' | 'busy' | 'unreadable' | 'too-large' | 'locked' | 'replaced' | 'backup-incomplete';
 
 /** Constructor options of {@link KvError}. Each sets the property of the same name. */
 export interface KvErrorOptions extends CodedErrorOptions {
@@ -84,6 +86,7 @@ export class KvError extends CodedError<KvErrorCode> {
 export function asKvError(error: unknown, limitRemedies?: LimitRemedies): unknown {
   if (!(error instanceof ClientError)) return error;
   const { code, maybeApplied, compactRevision: revision } = error;
+  if (isRefusal(error, 'replaced')) return new KvError('replaced', error.message, { cause: error, reason: 'stopped', maybeApplied });
   const reason = reasonOf(error);
   const message = explain(error, reason, limitRemedies);
   const options = { cause: error, reason, maybeApplied };

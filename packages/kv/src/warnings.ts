@@ -9,6 +9,7 @@ export type KvWarningCode =
   | 'backup-incomplete'
   | 'callback-failed'
   | 'close-timed-out'
+  | 'directory-set-aside'
   | 'disk-hung'
   | 'job-failed'
   | 'job-stuck'
@@ -16,6 +17,7 @@ export type KvWarningCode =
   | 'migration-undone'
   | 'open-waiting'
   | 'registration-failed'
+  | 'replaced'
   | 'schedule-ignored'
   | 'unknown-step'
   | 'waiting-for-space';

@@ -91,6 +91,7 @@ export const REFUSAL_MARKERS = {
   'maybe-older-member': 'may run an older version',
   'feature-level-held': 'this member must remain able to run an older version',
   'no-kv-service': 'unknown service etcdserverpb.KV',
+  replaced: 'a later start has taken this store over',
   'too-large': 'too large',
 } as const;
 

@@ -76,7 +76,9 @@ test('a target that holds only stray files, or a backup that was never completed
 test('a store that was created without its backup settings is refused beside a backup, and never writes to it', async () => {
   const t = await withBackup();
   const before = await t.names();
-  await t.create('n2');
+  await t.launch({}, 'n2', { backup: undefined });
+  await t.put('b', '', 'n2');
+  await t.stop('n2');
   await assert.rejects(t.start({ restores }, 'n2'), { code: 'invalid-config', message: /holds the backup of another store/ });
   const answers = Promise.withResolvers<void>();
   await t.start({ place: t.intercepted(() => answers.promise) }, 'n2');
@@ -91,9 +93,8 @@ test('without its key, neither a store nor its restored successor writes to an e
   const refused = { code: 'invalid-config', message: /holds an encrypted backup, but no key was given/ };
   await assert.rejects(t.start(), refused);
   await assert.rejects(t.start({ restores }, 'n2'), /is encrypted with key/);
-  const readOnly = t.intercepted((call) => call === 'put' && Promise.reject(new Error('403')));
-  await t.start({ restores, keys: [KEY], place: readOnly }, 'n2');
-  await t.stop('n2');
+  const full = t.intercepted((call, name) => call === 'put' && !name.startsWith('runs/') && Promise.reject(new Error('403')));
+  await assert.rejects(t.start({ restores, keys: [KEY], place: full }, 'n2'), /403/);
   const before = await t.names();
   await assert.rejects(t.start({}, 'n2'), refused);
   // A store that has data must start while its target is away, and is found out later.
@@ -117,12 +118,48 @@ test('a store restores itself again and again, is backed up when it is ready, an
     assert.equal(await t.keys(name), expected.join());
     assert.ok((await t.put(name, '', name)) > highest);
     expected = [...expected, name];
-    await t.advance(5000);
-    highest = await t.put('lost', '', name);
+    highest = await t.put(name, '', name);
     await t.stop(name, 0);
   }
-  await t.launch(settings, 'n3');
-  assert.equal(await t.keys('n3'), 'lost,n1,n2,n3', 'a directory that has a store is used as it is');
+});
+
+test('a directory that is behind its target is set aside, and one that is not goes on', async () => {
+  const t = new BackupFixture();
+  const isSetAside = (name: string): boolean =>
+    t.members
+      .machine(name)
+      .disk.fs.files()
+      .some(({ path }) => path.startsWith('/data/damaged/1/db/'));
+  await t.launch({ restores });
+  await t.put('a');
+  // This copy has the latest run, but not all of it.
+  t.members.machine('copy').disk.replace(t.members.machine('n1').disk.copy());
+  await t.put('b');
+  await t.stop();
+  t.members.forgetCommittedLog();
+  await t.launch({ restores }, 'copy');
+  await t.put('c', '', 'copy');
+  await t.stop('copy');
+  t.members.forgetCommittedLog();
+  await t.launch({ restores });
+  assert.deepEqual([await t.keys(), isSetAside('copy'), isSetAside('n1')], ['a,b,c', true, true]);
+  await t.stop();
+
+  await t.launch({}, 'n1', { backup: undefined });
+  await t.put('d');
+  await t.stop();
+  await t.launch({ restores });
+  await t.stop('n1', 0);
+  assert.equal((await t.rebuild()).keys, 'a,b,c,d');
+});
+
+test('a directory that an operator has restored is set aside once the store has taken later writes', async () => {
+  const t = await withBackup({ restores });
+  for (const name of ['n2', 'n3']) await t.restoreInto(name);
+  await t.launch({ restores }, 'n2');
+  await t.put('b', '', 'n2');
+  await t.launch({ restores }, 'n3');
+  assert.equal(await t.keys('n3'), 'a,b');
   await t.stop('n3');
 });
 
@@ -141,29 +178,13 @@ test('the history of a store whose runs are all shorter than its retention is co
   await t.stop('n5');
 });
 
-for (const survivor of ['n1', 'n2'])
-  test(`after an overlap, the next start continues the deployment that ran longer: ${survivor}`, async () => {
-    const t = new BackupFixture();
-    const names = ['n1', 'n2'];
-    for (const name of names) await t.start({ restores }, name);
-    for (const name of names) await t.put(name, '', name);
-    await t.stop(names.find((name) => name !== survivor));
-    await t.advance(6000);
-    await t.stop(survivor);
-    await t.start({ restores }, 'n3');
-    assert.equal(await t.keys('n3'), survivor);
-    await t.stop('n3');
-  });
-
 slowTest('a restore that loses power at any change starts again, and is never taken for a store', async () => {
   const t = await withBackup({ restores });
-  const backup = {
-    place: t.intercepted((call) => call === 'put' && Promise.reject(new Error('read-only'))),
-    everyMs: 1e6,
-    keepMs: 1e6,
-    restores,
-  };
+  const backup = { place: t.target, everyMs: 1e6, keepMs: 1e6, restores };
+  const original = await t.names();
   for (let calls = 1, hasCrashed = true; hasCrashed; calls++) {
+    // Each run would otherwise leave more for the next one to restore.
+    for (const object of await t.names()) if (!original.includes(object)) await t.target.remove(object);
     const name = `m${calls}`;
     const machine = t.members.machine(name);
     const crashed = Promise.withResolvers<boolean>();

@@ -24,7 +24,7 @@ export { Archive, type ArchiveOptions } from './operations/backup/archive.ts';
 export { DirectoryBackupTarget } from './operations/backup/directory-target.ts';
 export { parseBackupKeys } from './operations/backup/encryption-keys.ts';
 export { keyIdOf } from './operations/backup/key-id.ts';
-export type { BackupPlace, BackupSettings, ScanOptions, StoredObject } from './common/backup-target.ts';
+export { type BackupPlace, type BackupSettings, type ScanOptions, type StoredObject, backupModeOf } from './common/backup-target.ts';
 
 // The components of a member, for the simulator, the embedded store and the command line.
 export type { Harness } from './harness.ts';

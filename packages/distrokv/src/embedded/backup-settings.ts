@@ -8,12 +8,16 @@ import { shellSyntaxIn } from '../shell-syntax.ts';
 import type { BackupOptions } from './options.ts';
 
 const MAX_KEY_FILE_BYTES = 1 << 20;
+const NOTICE_CODES = { progress: 'open-waiting', 'set-aside': 'directory-set-aside', replaced: 'replaced' } as const;
 
 /** Throws a TypeError if the options are invalid, or a KvError if the key file is. */
 export async function backupSettings(env: Env, dataDirectory: string, options: BackupOptions): Promise<BackupSettings> {
-  const names = { to: true, every: true, keep: true, keyFile: true, restore: true } as const;
-  const { to, every, keep, keyFile, restore = false } = checkOptions('backup', options, names);
+  const names = { to: true, every: true, keep: true, keyFile: true, restore: true, wait: true } as const;
+  const { to, every, keep, keyFile, restore = false, wait } = checkOptions('backup', options, names);
   if (typeof restore !== 'boolean') throw new TypeError(`backup.restore: expected true or false, got ${JSON.stringify(restore)}`);
+  if (wait !== undefined && typeof wait !== 'boolean')
+    throw new TypeError(`backup.wait: expected true or false, got ${JSON.stringify(wait)}`);
+  if (wait === true && !restore) throw new TypeError('backup.wait: writes wait for the target only with backup.restore');
   const place = typeof to === 'string' && to !== '' ? directoryTarget(env, to, dataDirectory) : checkTarget(to);
   return {
     place,
@@ -21,6 +25,8 @@ export async function backupSettings(env: Env, dataDirectory: string, options: B
     keepMs: keep === undefined ? serverDefaults.backupKeepMs : toPositiveMs(keep, 'backup.keep'),
     keys: keyFile === undefined ? undefined : await readKeys(env, keyFile),
     restores: restore,
+    waits: wait,
+    onNotice: ({ kind, message }) => warn(env, { code: NOTICE_CODES[kind], message, fields: { path: dataDirectory, to: place.title } }),
     onFailure: ({ message, error, isAtStop }) =>
       warn(env, {
         code: isAtStop ? 'backup-incomplete' : 'backup-failed',

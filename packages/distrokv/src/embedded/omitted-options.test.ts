@@ -124,6 +124,7 @@ const BACKUP_ROWS: Readonly<Record<keyof BackupOptions, Row>> = {
   to: 'It is required.',
   every: 'It decides only how much of the log a restore replays.',
   restore: 'Without it, an empty directory is refused if the target holds a backup.',
+  wait: 'Without it, writes wait, which protects more.',
 };
 
 for (const [prefix, rows] of [

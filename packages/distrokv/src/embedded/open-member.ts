@@ -1,8 +1,9 @@
 // Starts an embedded member on a data directory and connects a store to it in-process, without a socket.
 import { FileWatch, createNodeEnv } from '@distrokv/env';
 import { type Store, storeOn, withOnWarning } from '@distrokv/kv';
+import { backupModeOf } from '@distrokv/server';
 import type { OpenOptions } from './options.ts';
-import { backupFinisher } from './finish-backup.ts';
+import { TARGET_TIMEOUT_MS, backupFinisher, strictAtClose } from './finish-backup.ts';
 import { reportHangs } from './hung-files.ts';
 import { memberConfig } from './member-config.ts';
 import { limitRemediesOf } from './option-names.ts';
@@ -16,11 +17,12 @@ export async function openMember(directory: string, options: OpenOptions): Promi
   const watch = FileWatch.of(withOnWarning(createNodeEnv({ isQuiet: true }), options.onWarning));
   const { env } = watch;
   const plain = await memberConfig(directory, options);
-  const backup =
+  const settings =
     options.backup === undefined
       ? undefined
       : await (await import('./backup-settings.ts')).backupSettings(env, plain.dataDirectory, options.backup);
-  const config = { ...plain, backup };
+  const { backup, checkComplete } = strictAtClose(settings);
+  const config = { ...plain, backup, ...(backupModeOf(backup) === 'waits' && { requestTimeoutMs: TARGET_TIMEOUT_MS }) };
   const common = { env, ttlClock: options.ttlClock, limitRemedies: limitRemediesOf('open') };
   const hangs = reportHangs(watch);
   env.stay?.begin();
@@ -31,7 +33,7 @@ export async function openMember(directory: string, options: OpenOptions): Promi
     }
     if (options.shared === true) {
       const { client, ...parts } = await (await import('./shared/open-shared.ts')).joinShared(env, config, options.signal);
-      return storeOn(client, { ...common, ...parts, close: hangs.guard(parts.close) });
+      return storeOn(client, { ...common, ...parts, close: hangs.guard((remainingMs) => parts.close(remainingMs).then(checkComplete)) });
     }
     const server = await startMember({ env, config }, options.signal);
     const client = createInProcessClient(server, { name: directory, env, isClustered: options.cluster !== undefined });
@@ -46,6 +48,7 @@ export async function openMember(directory: string, options: OpenOptions): Promi
       await server.stop({ graceMs: options.cluster || backup ? GRACE_MS : 0 });
       env.stay?.end();
       await periodic?.end();
+      checkComplete();
     };
     return storeOn(client, {
       ...common,

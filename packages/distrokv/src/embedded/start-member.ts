@@ -42,5 +42,6 @@ export function toOpenError(error: unknown, terms: Terms = OPEN_TERMS): unknown 
   if (!(error instanceof ServerError || error instanceof FsError || error instanceof NetError)) return error;
   if (error.code === 'data-locked')
     return new KvError('locked', `${messageOf(error.cause)}, or pass { shared: true } to every open of this directory`, { cause: error });
+  if (error.code === 'replaced') return new KvError('replaced', error.message, { cause: error, reason: 'stopped' });
   return new KvError('refused', `cannot open the store: ${messageIn(terms, error)}`, { cause: error });
 }

@@ -1,10 +1,18 @@
 // Requests to one bucket, through the AWS SDK. The SDK signs them, retries transient failures and corrects for clock
 // skew.
-import { DeleteObjectCommand, GetObjectCommand, type GetObjectOutput, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import {
+  DeleteObjectCommand,
+  GetObjectCommand,
+  type GetObjectOutput,
+  PutObjectCommand,
+  S3Client,
+  type S3ServiceException,
+} from '@aws-sdk/client-s3';
 import { type Env, sha256 } from '@distrokv/env';
 import { ServerError } from '@distrokv/server';
 import crypto from 'node:crypto';
 import type { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { S3Credentials } from './s3-credentials.ts';
 import { type Action, S3Error, explain, inTermsOf, isMissingObject, redirectedRegion } from './s3-errors.ts';
 import { type Entry, type ListQuery, Listing } from './s3-listing.ts';
@@ -13,6 +21,7 @@ import { type Transport, createTransport } from './s3-transport.ts';
 import type { S3Options, S3Target } from './s3-target.ts';
 
 const MAX_ATTEMPTS = 4;
+const SAME_OBJECT_MS = 1000;
 /** The timeout of a request whose caller passes no signal. */
 const DEFAULT_TIMEOUT_MS = 120_000;
 /** The maximum object size, which is the same as for a directory target. */
@@ -67,6 +76,15 @@ export class S3Bucket {
         return next(args);
       },
       { step: 'build' },
+    );
+    // R2 and Google's store accept one write per second to an object, such as a timeline's head. The SDK's own pauses are shorter.
+    command.middlewareStack.add(
+      (next) => (args) =>
+        next(args).catch(async (error: unknown) => {
+          if ((error as Partial<S3ServiceException>).$metadata?.httpStatusCode === 429) await sleep(SAME_OBJECT_MS);
+          throw error;
+        }),
+      { step: 'finalizeRequest', priority: 'low' },
     );
     await this.#send('PutObject', key, signal, (client, abortSignal) => client.send(command, { abortSignal }));
   }

@@ -54,11 +54,16 @@ export function writeBackupRequest(w: Writer, m: BackupRequest): void {
 }
 
 export function createBackupResponse(fields: Partial<BackupResponse>): BackupResponse {
-  return { target: fields.target ?? '', isEncrypted: fields.isEncrypted ?? false, shortfall: fields.shortfall ?? '' };
+  return {
+    target: fields.target ?? '',
+    isEncrypted: fields.isEncrypted ?? false,
+    shortfall: fields.shortfall ?? '',
+    mode: fields.mode ?? '',
+  };
 }
 
 export function readBackupResponse(r: Reader, end: number, before: BackupResponse): BackupResponse {
-  let { target, isEncrypted, shortfall } = before;
+  let { target, isEncrypted, shortfall, mode } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -71,15 +76,19 @@ export function readBackupResponse(r: Reader, end: number, before: BackupRespons
       case 26:
         shortfall = r.string();
         break;
+      case 34:
+        mode = r.string();
+        break;
       default:
-        r.unknown(tag, [1, 2, 3]);
+        r.unknown(tag, [1, 2, 3, 4]);
     }
   }
   r.leave(end);
-  return { target, isEncrypted, shortfall };
+  return { target, isEncrypted, shortfall, mode };
 }
 
 export function writeBackupResponse(w: Writer, m: BackupResponse): void {
+  if (m.mode !== '') w.string(34, m.mode);
   if (m.shortfall !== '') w.string(26, m.shortfall);
   if (m.isEncrypted) w.bool(16, m.isEncrypted);
   if (m.target !== '') w.string(10, m.target);

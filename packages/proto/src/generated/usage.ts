@@ -26,13 +26,15 @@ export interface BackupResponse {
   readonly isEncrypted: boolean;
   /** After a flush, the reason why the backup lacks writes, if it does. */
   readonly shortfall: string;
+  /** Whether the member restores itself, and whether its writes wait for the target. Earlier versions leave it empty. */
+  readonly mode: string;
 }
 export const BackupResponse: GeneratedType<BackupResponse> = messageType(
   'distrokv.BackupResponse',
   codec.createBackupResponse,
   codec.readBackupResponse,
   codec.writeBackupResponse,
-  { target: 1, isEncrypted: 2, shortfall: 3 },
+  { target: 1, isEncrypted: 2, shortfall: 3, mode: 4 },
 );
 
 /** The request of `Usage.Digest`. */

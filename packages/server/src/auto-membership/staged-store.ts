@@ -1,8 +1,9 @@
 // The store from which a recovered cluster starts. It comes from the backup or from a surviving member, and is built in
 // `recovery.tmp/`, because a member that is still running may use the staging directory meanwhile.
 import type { etcdserverpb as pb } from '@distrokv/proto';
+import type { Archive } from '../operations/backup/archive.ts';
 import type { Mark } from '../operations/backup/catalog.ts';
-import { type RebuildOptions, rebuildStore } from '../operations/backup/rebuild.ts';
+import { type RebuildOptions, rebuildStore, replayNewSegments } from '../operations/backup/rebuild.ts';
 import { dataPath } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, removeTree } from '../common/files.ts';
@@ -19,6 +20,8 @@ export interface Recovery {
   readonly lineage: Lineage;
   /** The last state that the backup knows of, whether or not it could be restored. */
   readonly backupEnd: Mark | undefined;
+  /** Whether the store has passed `scan`. */
+  readonly wasScanned?: boolean;
 }
 
 export class StagedStore {
@@ -42,6 +45,18 @@ export class StagedStore {
     }
   }
 
+  /** Checks what `restore` has staged, so that `initialize` need not read all of it. */
+  async scan(): Promise<void> {
+    const { env, config } = this.#options;
+    await checkStore(env, config.dataDirectory, { remedy: this.#remedy, directory: this.#path });
+  }
+
+  /** Adds what the timeline has gained since `restore`, as far as that has no gap. Returns the last entry that the store then has. */
+  catchUp(archive: Archive, timeline: string): Promise<number> {
+    const { env } = this.#options;
+    return withEngine(env, this.#path, (engine) => replayNewSegments(archive, timeline, engine));
+  }
+
   /** Stages all that the stopped member has. Throws `ServerError` with code `corrupt` if some of it is damaged. */
   async copy(): Promise<Lineage> {
     const { env, config } = this.#options;
@@ -57,7 +72,7 @@ export class StagedStore {
   }
 
   /** Turns the data into the initial state of a cluster of `members`, in the staging directory, and checks it. */
-  async initialize(members: readonly pb.Member[], { lineage, backupEnd }: Recovery): Promise<CheckedStore> {
+  async initialize(members: readonly pb.Member[], { lineage, backupEnd, wasScanned = false }: Recovery): Promise<CheckedStore> {
     const { env, config, logger } = this.#options;
     const { dataDirectory } = config;
     await finishInstall(env.fs, dataDirectory);
@@ -67,7 +82,7 @@ export class StagedStore {
     const revision = await withEngine(env, stagedStore(dataDirectory), (engine) => beginNewHistory(env, engine, history));
     const lead = leadOverClock(env, revision);
     if (lead !== undefined) logger.warn(lead);
-    return checkStore(env, dataDirectory, { remedy: this.#remedy });
+    return checkStore(env, dataDirectory, { remedy: this.#remedy, wasScanned });
   }
 
   get #remedy(): string {

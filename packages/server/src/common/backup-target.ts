@@ -63,14 +63,26 @@ export interface BackupSettings {
    */
   readonly keys?: readonly Uint8Array[] | undefined;
   /**
-   * Whether a sole member with an empty data directory restores the latest state of the backup. Otherwise it refuses to start
-   * if the target holds one.
+   * Whether the target, and not the disk, keeps the store of a sole member. A start then restores the backup if its data directory
+   * is empty or out of date, and stops the process that has served so far. Otherwise an empty directory beside a backup is refused.
    *
    * @defaultValue `false`
    */
   readonly restores?: boolean | undefined;
   /**
-   * Set if another process has already started this store with the same settings, so that this start need not wait for the target.
+   * With `restores`, whether each write waits until it is in the target. Otherwise a kill, or a later start, loses the last seconds.
+   *
+   * @defaultValue `true`
+   */
+  readonly waits?: boolean | undefined;
+  /**
+   * Set if this start has restored the store, and has claimed the target for it.
+   *
+   * @internal
+   */
+  readonly isRestored?: boolean;
+  /**
+   * Set if another process has already started this store with the same settings, so that this start continues its work.
    *
    * @internal
    */
@@ -81,4 +93,21 @@ export interface BackupSettings {
    * @internal
    */
   readonly onFailure?: (failure: { readonly message: string; readonly error: unknown; readonly isAtStop: boolean }) => void;
+  /**
+   * Tells an application, which has no log, what happens to a store that restores itself.
+   *
+   * @internal
+   */
+  readonly onNotice?: (notice: { readonly kind: 'progress' | 'set-aside' | 'replaced'; readonly message: string }) => void;
+}
+
+/**
+ * Says what the settings promise: a backup that `follows` the store, one from which the store `restores` itself, or one for which
+ * each write also `waits`.
+ *
+ * @internal
+ */
+export function backupModeOf(settings: BackupSettings | undefined): 'follows' | 'restores' | 'waits' {
+  if (settings?.restores !== true) return 'follows';
+  return settings.waits === false ? 'restores' : 'waits';
 }

@@ -121,7 +121,7 @@ export async function readMarker(fs: FileSystem, directory: string, name: DataFi
   return bytes === undefined ? UNREADABLE_TEXT : textOf(bytes);
 }
 
-/** Whether a member has begun to restore its backup into this directory (`first-start.ts`). */
+/** Whether a member has begun to restore its backup into this directory (`restoring-start.ts`). */
 export async function isRestoringItself(fs: FileSystem, directory: string): Promise<boolean> {
   return (await readMarker(fs, directory, 'RESTORING')) === OWN_RESTORE;
 }

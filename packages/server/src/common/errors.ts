@@ -14,6 +14,8 @@ import { type Terms, type Wording, word } from './terms.ts';
  * - `lost-data`: this member has been part of the cluster, but its data is missing, stale, or from an earlier cluster.
  *   The message explains how to rejoin.
  * - `no-backup`: the backup target could be read, and no cluster has completed a backup in it.
+ * - `replaced`: this server restores itself, and a later start has taken its backup target over.
+ * - `backup-incomplete`: this server restores itself, and has stopped with writes that its backup lacks.
  * - `corrupt`: a file has a checksum mismatch that is not a torn write at its end. Nothing was changed.
  * - `disk`: a file operation failed.
  * - `fail-stop`: a sync failed or an invariant was violated while the server was running.
@@ -29,6 +31,8 @@ export type ServerErrorCode =
   | 'removed'
   | 'lost-data'
   | 'no-backup'
+  | 'replaced'
+  | 'backup-incomplete'
   | 'corrupt'
   | 'disk'
   | 'fail-stop';

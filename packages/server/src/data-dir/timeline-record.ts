@@ -11,9 +11,10 @@ export const TIMELINE_ID: RegExp = /^[0-9a-f]{32}$/;
 
 /**
  * How a timeline began. `fork` means that another cluster with the same data, such as a clone of its volumes, wrote to
- * the previous timeline.
+ * the previous timeline. `restart` means that a store which restores itself has begun a run on the directory of its last one.
  */
-export type TimelineOrigin = 'first-start' | 'restore' | 'snapshot-restore' | 'forced-new-cluster' | 'repair' | 'upgrade' | 'fork';
+export type TimelineOrigin =
+  'first-start' | 'restore' | 'snapshot-restore' | 'forced-new-cluster' | 'repair' | 'upgrade' | 'fork' | 'restart';
 
 /** How the first leader of a restored cluster raises the revision (`new-history.ts`). */
 export interface RevisionRaise {
@@ -31,6 +32,8 @@ export interface TimelineRecord {
   readonly origin: TimelineOrigin;
   /** The timeline that this one branched from, and the index of the last entry that they share. */
   readonly parent?: { readonly id: string; readonly index: number } | undefined;
+  /** For a store that restores itself, the only run that writes to this timeline (`operations/backup/run-claims.ts`). */
+  readonly run?: string | undefined;
   /** Set by a restore. It has no meaning once the log has an entry. */
   readonly raise?: RevisionRaise | undefined;
 }

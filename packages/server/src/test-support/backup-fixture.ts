@@ -3,9 +3,11 @@ import { assert, defined, fromUtf8, utf8 } from '@distrokv/base';
 import { type MemoryEnv, createMemoryEnv } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
 import { type Method, etcdserverpb as pb } from '@distrokv/proto';
+import { hostConfig } from '@distrokv/sim/world';
 import { Archive, type ArchiveOptions } from '../operations/backup/archive.ts';
 import { DirectoryBackupTarget } from '../operations/backup/directory-target.ts';
 import type { BackupPlace, BackupSettings } from '../common/backup-target.ts';
+import { restoreBackup } from '../operations/backup/point-in-time-restore.ts';
 import { planRestore } from '../operations/backup/restore-plan.ts';
 import { type RebuiltPoint, rebuildStore } from '../operations/backup/rebuild.ts';
 import { readStoreRange } from '../operations/backup/rebuilt-store.ts';
@@ -97,6 +99,13 @@ export class BackupFixture {
   async create(name = 'n1'): Promise<void> {
     await this.launch({}, name, { backup: undefined });
     await this.stop(name);
+  }
+
+  /** Restores the latest state onto the disk of `name`, as an operator does. */
+  async restoreInto(name: string): Promise<void> {
+    const env = { ...this.env, fs: this.members.diskOf(name) };
+    const plan = await planRestore(this.target, {});
+    await this.waitFor(restoreBackup({ env, place: this.target, plan, member: hostConfig(name), onProgress: () => Promise.resolve() }));
   }
 
   /** Returns the target as an object store, which awaits `before` ahead of each call. */

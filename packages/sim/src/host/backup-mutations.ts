@@ -15,7 +15,7 @@ export const backupMutations: readonly Mutation[] = [
     find: 'hasFailed && this.#options.storage.store.members.length === 1',
     replace: 'false',
     scenario: 'backup-closes',
-    ciSeed: 1,
+    ciSeed: 3,
   },
   {
     name: 'backup: a write without a revision passes for idleness',
@@ -32,6 +32,22 @@ export const backupMutations: readonly Mutation[] = [
     replace: "if (!String(error).includes('cannot be read'))",
     scenario: 'backup-closes',
     ciSeed: 2,
+  },
+  {
+    name: 'backup: a write is applied without a look at the fence',
+    file: 'server/dist/operations/backup/continuous-backup.js',
+    find: 'await shipper.shipAhead(index);',
+    replace: 'await shipper.shipAhead(index); return true;',
+    scenario: 'deployments',
+    ciSeed: 1,
+  },
+  {
+    name: 'backup: a start does not replay what was written during its download',
+    file: 'server/dist/restoring-start.js',
+    find: 'await this.#catchUpFully(plan.cluster) : -1',
+    replace: 'Number.MAX_SAFE_INTEGER : -1',
+    scenario: 'deployments',
+    ciSeed: 1,
   },
   {
     name: 'standby: progress is reported before it is durable',

@@ -70,6 +70,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   'backup-clones': [15],
   'backup-weeks': [35],
   'backup-closes': [1, 2, 3, 15],
+  deployments: [1, 2],
   standby: [46],
   'low-space': [82],
   // In the second, every disk is lost while the witness would still be writing.

@@ -71,6 +71,8 @@ class Run {
       everyMs: pick(random, [4000, 3_600_000]),
       keepMs: pick(random, [5000, 3_600_000]),
       restores: random.chance(0.7),
+      // Writes that wait leave nothing for a close to do. The deployments scenario has those.
+      waits: false,
       onFailure: ({ isAtStop }) => void (this.#hasReported ||= isAtStop),
     };
   }
@@ -84,7 +86,9 @@ class Run {
     const hasBackup = !((await restore(world, this.target, { allowsIncomplete: true })) instanceof ServerError);
     if (!hasBackup && this.#promised.length > 0) throw new Violation('backup', 'the promised backup is gone');
     if (hasBackup && random.chance(0.2)) {
-      await defined(await this.#open(false), 'a store without a backup').stop();
+      const script = defined(await this.#open(false), 'a store without a backup');
+      await script.connect(machine.name).unary(pb.KV.methods.put, pb.PutRequest.create({ key: utf8('script') }));
+      await script.stop();
       if ((await this.#open(true)) !== undefined) throw new Violation('backup', 'a store that a script created started beside the backup');
       machine.disk.replace();
     }

@@ -18,6 +18,7 @@
 // - stress.ts: the cluster stays available through silent connections, slow disks, stalls and large requests.
 // - backup.ts: a restore reproduces a state that the cluster really had, or is rejected.
 // - backup-closes.ts: if an embedded store closes without a report, a restore has every acknowledged write.
+// - deployments.ts: a store that restores itself loses no write to a kill or an overlap.
 // - standby.ts: a standby keeps what it has reported, and can be promoted without the backup target.
 // - copies.ts: processes on copies of the volumes do not affect the original cluster.
 // - leadership.ts: clients notice neither one slow disk nor, for long, a crashed leader, and the preferred member leads.
@@ -41,6 +42,7 @@ import { accessScenario } from './access.ts';
 import { auditScenario } from './audit.ts';
 import { backupClonesScenario, backupFaultsScenario, backupWeeksScenario } from './backup.ts';
 import { backupClosesScenario } from './backup-closes.ts';
+import { deploymentsScenario } from './deployments.ts';
 import { batchedGetsScenario } from './batched-gets.ts';
 import { copiesScenario } from './copies.ts';
 import { World } from '../world/world.ts';
@@ -97,6 +99,7 @@ export type ScenarioName =
   | 'backup-clones'
   | 'backup-weeks'
   | 'backup-closes'
+  | 'deployments'
   | 'standby'
   | 'low-space'
   | 'membership'
@@ -138,6 +141,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   'backup-clones': backupClonesScenario,
   'backup-weeks': backupWeeksScenario,
   'backup-closes': backupClosesScenario,
+  deployments: deploymentsScenario,
   standby: standbyScenario,
   'low-space': lowSpaceScenario,
   membership: membershipScenario,
@@ -163,6 +167,7 @@ const UNWITNESSED: readonly ScenarioName[] = [
   'backup-clones',
   'backup-weeks',
   'backup-closes',
+  'deployments',
   'standby',
 ];
 
@@ -205,6 +210,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 54) return 'periodic-sync';
   if (seed % 50 === 24) return 'backup-closes';
+  if (seed % 100 === 86) return 'deployments';
   if (seed % 100 === 36) return 'exactly-once';
   if (seed % 100 === 34) return 'order';
   if (seed % 100 === 56) return 'batched-gets';

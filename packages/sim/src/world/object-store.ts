@@ -1,5 +1,5 @@
 // A simulated S3-like backup target with fault injection. It can be slow, unresponsive or full, or it can execute a
-// call and lose the response.
+// call and lose the response. It can also execute an upload a second time, much later, as when a client has repeated a slow request.
 import type { Random } from '@distrokv/base';
 import type { Timers } from '@distrokv/env';
 import { type BackupPlace, ServerError, type StoredObject } from '@distrokv/server';
@@ -14,10 +14,13 @@ export type StoreFault = (typeof STORE_FAULTS)[number];
  * round to run.
  */
 export const BACKUP_RECOVERY_MS = 110_000;
+export const MAX_REPEAT_MS = 10_000;
 const PAGE_OBJECTS = 20;
 
 export class ObjectStore {
   fault: StoreFault | undefined;
+  /** The probability that an upload takes effect again, up to `MAX_REPEAT_MS` later. */
+  repeatChance = 0;
   readonly #timers: Timers;
   readonly #random: Random;
   readonly #objects = new Map<string, Uint8Array>();
@@ -42,6 +45,8 @@ export class ObjectStore {
         return call(() => {
           if (this.fault === 'full') throw new Error('bucket quota exceeded');
           this.#objects.set(name, copy);
+          if (this.repeatChance > 0 && this.#random.chance(this.repeatChance))
+            this.#timers.after(MAX_REPEAT_MS * this.#random.float() ** 2, () => this.#objects.set(name, copy));
         });
       },
       get: (name) =>
@@ -62,6 +67,10 @@ export class ObjectStore {
       directories: () => call(() => [...new Set([...this.#objects.keys()].map((name) => name.slice(0, name.indexOf('/'))))].sort()),
       remove: (name) => call(() => void this.#objects.delete(name)),
     };
+  }
+
+  empty(): void {
+    this.#objects.clear();
   }
 
   /** Removes a random object or flips a bit in it, and returns its name. */

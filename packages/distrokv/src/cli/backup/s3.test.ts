@@ -105,6 +105,16 @@ test('an upload carries Content-MD5 and a signed body, and no header that compat
   assert.equal(store.received[0]?.headers['x-amz-checksum-sha256'], digest('sha256').toString('base64'));
 });
 
+test('an upload to an object that was written less than a second ago is repeated after that second', async (t) => {
+  let firstMs: number | undefined;
+  const store = await serve(t, (_, response) => {
+    firstMs ??= performance.now();
+    return performance.now() - firstMs < 990 ? fail(response, 429, 'SlowDown') : response.end();
+  });
+  await open(store).put('head', utf8('x'));
+  assert.equal(store.received.length, 2);
+});
+
 test('a region redirect is followed by concurrent requests, and remembered', async (t) => {
   const store = await serve(t, ({ region }, response) => {
     if (region === 'eu-west-1') return response.end('content');

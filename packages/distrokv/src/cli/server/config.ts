@@ -183,12 +183,15 @@ function backupOf(read: SettingsReader, variables: Host['env']): BackupSettings 
   const [everyMs, keepMs] = [read.age('backup-every'), read.age('backup-keep')];
   const keyFile = read.text('backup-key-file');
   const restores = read.boolean('backup-restore') ?? false;
+  const waits = read.boolean('backup-wait');
+  if (waits === true && !restores) throw usage('backup-wait: writes wait for the backup target only with --backup-restore');
   if (to !== undefined)
     return {
       place: openTarget(to, variables),
       everyMs: everyMs ?? serverDefaults.backupEveryMs,
       keepMs: keepMs ?? serverDefaults.backupKeepMs,
       restores,
+      ...(waits !== undefined && { waits }),
       ...(keyFile !== undefined && { keys: readBackupKeys(keyFile) }),
     };
   if (everyMs !== undefined || keepMs !== undefined)

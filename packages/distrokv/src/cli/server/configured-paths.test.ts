@@ -71,5 +71,5 @@ for (const spelling of ['directly', 'through a link', 'through two links', 'with
     for (const name of readdirSync(lost)) if (!/^(LOCK|copies|\.backups)$/.test(name)) rmSync(join(lost, name), { recursive: true });
     await assert.rejects(run(), /has no store, but .* holds the backup of one/);
     await run({ 'backup-restore': 'true' });
-    assert.equal(readdirSync(backups).length, 2);
+    assert.equal(readdirSync(backups).filter((name) => name !== 'runs').length, 2);
   });

@@ -51,6 +51,7 @@ export type ServerFlagName =
   | 'backup-keep'
   | 'backup-key-file'
   | 'backup-restore'
+  | 'backup-wait'
   | 'snapshot-catchup-entries'
   | 'cert-file'
   | 'key-file'

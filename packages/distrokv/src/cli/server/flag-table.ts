@@ -121,8 +121,9 @@ export const flagTable: Readonly<Record<ServerFlagName, FlagRow>> = {
   'backup-restore': boolean(
     'backup',
     'false',
-    'for a single server: fill an empty data directory with the latest state of the backup, if there is one',
+    'for a single server without a lasting disk: restore the backup at each start, and stop the server that had it',
   ),
+  'backup-wait': boolean('backup', 'true', 'with --backup-restore: acknowledge a write only once it is in the backup target'),
   'discovery-srv': text(
     'discovery',
     'DOMAIN',

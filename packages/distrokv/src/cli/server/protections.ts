@@ -46,6 +46,8 @@ export function isSwitch(name: string): boolean {
 }
 
 export function isProtection({ name, group }: ServerFlag): boolean {
+  // Writes wait unless that setting says otherwise, so nothing is lost with it.
+  if (name === 'backup-wait') return false;
   return group === 'backup' || SWITCHES.has(name) || RESTRICTIONS.has(name);
 }
 

@@ -29,6 +29,8 @@ export interface ApplierOptions {
   readonly proposals: Pick<Proposals, 'commandsOf' | 'settle' | 'termApplied'>;
   /** Whether large deletes finish in the background, so that `onApplied` may come before their end. */
   readonly defersDeletes?: boolean;
+  /** See `ReplicaOptions.beforeApply`. */
+  readonly beforeApply?: ((entries: readonly Entry[]) => Promise<void> | undefined) | undefined;
   readonly onApplied: (index: LogIndex) => void;
   /** See `ReplicaOptions.onLevel`. */
   readonly onLevel: (level: number) => Promise<void>;
@@ -136,6 +138,13 @@ export class Applier {
       this.#slice.begin();
       let startMs = this.#slice.sinceMs;
       for (let entries = this.#queue.shift(); entries && !this.#stopped; entries = this.#queue.shift()) {
+        const held = this.#options.beforeApply?.(entries);
+        if (held) {
+          await this.#waitForStall(held);
+          if (this.#stopped) return;
+          this.#slice.begin();
+          startMs = this.#slice.sinceMs;
+        }
         this.#current = entries;
         for (const entry of entries) {
           const hasUuid = entry.kind === 'noop' && entry.data.length > 0;

@@ -1,5 +1,5 @@
 // Errors that are caused by the state of the cluster rather than by the request.
-import type { CodedErrorOptions } from '@distrokv/base';
+import { type CodedErrorOptions, codeOf, messageOf } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { type EtcdErrorCode, REFUSAL_MARKERS, etcdMessage, etcdStatus, hasEtcdPrefix, isRefusalText } from '@distrokv/proto';
 
@@ -15,6 +15,9 @@ export const etcdError = (code: EtcdErrorCode, options?: CodedErrorOptions): Grp
 /** The outcome is unknown: the command may still be applied. */
 export const timedOut = (): GrpcError => etcdError('timed-out', EXPECTED_ERROR);
 export const serverStopped = (): GrpcError => etcdError('stopped', EXPECTED_ERROR);
+/** For the writes that a fatal error has interrupted. Those of a replaced store say so, because no retry here can succeed. */
+export const stoppedBy = (error: unknown): GrpcError =>
+  codeOf(error) === 'replaced' ? new GrpcError('unavailable', messageOf(error), EXPECTED_ERROR) : serverStopped();
 export const noLeader = (): GrpcError => etcdError('no-leader', EXPECTED_ERROR);
 export const notLeader = (): GrpcError => etcdError('not-leader');
 export const badLeaderTransferee = (): GrpcError => etcdError('bad-transferee');

@@ -2,7 +2,7 @@
 import type { MemberId } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import type { Command, Store } from '@distrokv/mvcc';
-import type { Configuration, Message } from '@distrokv/raft';
+import type { Configuration, Entry, Message } from '@distrokv/raft';
 import type { ServerConfig } from '../../common/config.ts';
 import type { StallDetector } from '../../common/event-loop-stalls.ts';
 import type { RaftLog } from '../raft-log/raft-log.ts';
@@ -62,6 +62,11 @@ export interface ReplicaOptions {
    * durably records the level.
    */
   readonly onLevel: (level: number) => Promise<void>;
+  /**
+   * May return a promise, for which these committed entries and all later ones wait. Until then, no client learns of them. If it
+   * rejects, the member stops.
+   */
+  readonly beforeApply?: ((entries: readonly Entry[]) => Promise<void> | undefined) | undefined;
   /** Called once, on an error that requires the member to stop. */
   readonly onFatal: (error: unknown) => void;
   /**

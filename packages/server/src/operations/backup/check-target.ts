@@ -1,19 +1,19 @@
 // Refuses a backup target that shows a mistake of the operator, before a store serves anybody or writes to the target.
 //
 // A backup without its store shows that the store was lost, or that its volume is not mounted. An encrypted backup without a
-// key shows that a setting was lost. A backup that has gone on without its store shows that the store is a leftover.
+// key shows that a setting was lost.
 import type { Env } from '@distrokv/env';
 import type { BackupSettings } from '../../common/backup-target.ts';
 import { ServerError, messageIn } from '../../common/errors.ts';
 import { TIMELINE_ID, type TimelineRecord } from '../../data-dir/timeline-record.ts';
 import { Archive, callTimeoutMs } from './archive.ts';
-import { listBaseBackups, listSuccessors } from './catalog.ts';
+import { listBaseBackups } from './catalog.ts';
 import { NO_KEY } from './encryption-keys.ts';
 import { readKeyId } from './envelope.ts';
 import { unlessUnreadable } from './log-shipper.ts';
 import { forEachConcurrently } from './prefetch.ts';
 import { readHead } from './timeline-head.ts';
-import { chooseTimeline, readTimeline, timelineIds } from './timelines.ts';
+import { noBackupError, timelineIds } from './timelines.ts';
 import { type Terms, type Wording, word } from '../../common/terms.ts';
 
 /** The target can be read, and must not be used with these settings. */
@@ -46,39 +46,29 @@ export async function checkNoEarlierBackup(env: Env, settings: BackupSettings, d
 }
 
 /** Throws `RefusedTargetError` if a store with this timeline must not write to the target, and propagates the target's errors. */
-export async function checkTarget(archive: Archive, { id, origin }: TimelineRecord): Promise<void> {
+export async function checkTarget(archive: Archive, { id, origin, run }: TimelineRecord): Promise<void> {
   const ownKey = id === undefined ? undefined : await keyOfHead(archive, id);
   if (ownKey !== undefined) return checkKey(archive, ownKey);
   const ids = await timelineIds(archive);
   // A process without the backup's settings has created the store, so the check of its first start was left out.
-  if (origin === 'first-start' && !ids.some((each) => each === id) && (await holdsBackup(archive, id)))
-    throw new RefusedTargetError(
-      (terms) =>
-        `${archive.title} holds the backup of another store: if this store was created in its place by mistake, move the data directory aside and restore that one; otherwise choose another ${terms.backupTo}`,
-    );
+  if (origin === 'first-start' && run === undefined && !ids.some((each) => each === id) && (await holdsBackup(archive, id)))
+    throw anotherStoreError(archive);
   if (archive.keyId === NO_KEY)
     await forEachConcurrently(ids, archive.concurrency, async (each) => checkKey(archive, (await keyOfHead(archive, each)) ?? NO_KEY));
 }
 
-/**
- * For a store that restores itself: throws `RefusedTargetError` if a start on an empty disk would continue a later run. This
- * store would serve an old state, issue lower fencing tokens, and then take the place of that run in the backup.
- */
-export async function checkIsLatestRun(archive: Archive, { id }: TimelineRecord, revision: number): Promise<void> {
-  // The store has just been restored.
-  if (id === undefined) return;
-  // A successor would have left a marker, or have pruned this timeline. That spares most starts from reading the others.
-  if ((await listSuccessors(archive, id)).length === 0 && (await keyOfHead(archive, id)) !== undefined) return;
-  // Whatever makes a restore refuse leaves this store the best copy.
-  const latestId = await chooseTimeline(archive, Infinity).catch((error: unknown) =>
-    error instanceof ServerError ? id : Promise.reject(error),
+export function anotherStoreError({ title }: Archive): RefusedTargetError {
+  return new RefusedTargetError(
+    (terms) =>
+      `${title} holds the backup of another store: if this store was created in its place by mistake, move the data directory aside and restore that one; otherwise choose another ${terms.backupTo}`,
   );
-  // Each restore raises the revision.
-  if (latestId !== id && ((await readTimeline(archive, latestId))?.end.revision ?? 0) > revision)
-    throw new RefusedTargetError(
-      (terms) =>
-        `this store is out of date, because a later run has restored it and has continued its backup in ${archive.title}: move the data directory aside to restore the latest state, or choose another ${terms.backupTo} to go on with this one`,
-    );
+}
+
+/** For a target without a backup of its own: throws `RefusedTargetError` if one lies below it, which a restore was meant to find. */
+export async function checkNoBackupBelow(archive: Archive): Promise<void> {
+  const { code, message } = await noBackupError(archive);
+  if (code === 'invalid-config')
+    throw new RefusedTargetError((terms) => `${message}: name that as ${terms.backupTo}, or for a new store, a place that is empty`);
 }
 
 function checkKey(archive: Archive, usedKey: string): void {

@@ -11,19 +11,25 @@
 // then diverge, so each incarnation of a cluster writes to its own timeline, a separate directory in the backup target
 // (`timelines.ts`).
 //
+// A store that restores itself cannot count on its disk. It fences its predecessor (`run-claims.ts`), and its writes wait for the
+// target (`apply-gate.ts`).
+//
 // A target may bill each request. While nothing is written, the leader therefore only renews the head, once a minute.
 //
-// This file schedules the work and reports its health. A slow or failing target never blocks the member. A new base
+// This file schedules the work and reports its health. A slow or failing target blocks no other member. A new base
 // backup is due when the last one uses a different key, is older than `everyMs`, or is followed by more log than half
 // its own size, when an object that the latest state depends on is lost, and after a purge.
 import { type LogIndex, Throttle, hex, logIndex, messageOf } from '@distrokv/base';
 import { type Env, type Logger, type Timer, allowManyListeners } from '@distrokv/env';
 import { type Store } from '@distrokv/mvcc';
+import type { Entry } from '@distrokv/raft';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import { Archive, SilentTargetError, callTimeoutMs } from './archive.ts';
 import type { Segment } from './catalog.ts';
-import { RefusedTargetError, checkIsLatestRun, checkTarget } from './check-target.ts';
+import { StaleDirectoryError, checkDirectory, isUnused } from './check-directory.ts';
+import { RefusedTargetError, checkTarget } from './check-target.ts';
+import { ReplacedError, claimRun, holdsClaim, isClaimGone, removeEarlierClaims, renewClaim } from './run-claims.ts';
 import { type ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { mergeOldest } from './segment-merge.ts';
 import type { BackupSettings } from '../../common/backup-target.ts';
@@ -36,6 +42,7 @@ import { takeBaseBackup } from './take-base-backup.ts';
 import { type TimelineRecord, encodeTimeline, timelineIdOf, timelineOf } from '../../data-dir/timeline-record.ts';
 import { timelineDirectory } from './timelines.ts';
 import type { Position } from './unshipped-writes.ts';
+import { ApplyGate } from './apply-gate.ts';
 
 const TICK_MS = 1000;
 const TICKS_PER_ROUND = 5;
@@ -70,14 +77,14 @@ export interface ContinuousBackupOptions {
   readonly terms?: Terms | undefined;
   readonly store: Store;
   readonly log: RaftLog;
-  readonly replica: Pick<Replica, 'id' | 'leader' | 'isCurrent' | 'canPropose' | 'linearize' | 'propose'>;
+  readonly replica: Pick<Replica, 'id' | 'leader' | 'isCurrent' | 'canPropose' | 'linearize' | 'propose' | 'status'>;
   /**
    * The directory for temporary checkpoints, on the same file system as the storage engine. The member removes
    * leftovers from earlier runs at startup.
    */
   readonly directory: string;
-  /** Called if the target is refused at the start, or if the Raft log is corrupt and there are peers to recover from. */
-  readonly onFatal: (error: DamageError | RefusedTargetError) => void;
+  /** Called if the target is refused, if the store has been replaced, or if the Raft log is corrupt and there are peers to recover from. */
+  readonly onFatal: (error: DamageError | RefusedTargetError | ReplacedError) => void;
 }
 
 /** Runs the backup of one member. Every member takes time marks, but only the leader runs shipping rounds. */
@@ -92,8 +99,13 @@ export class ContinuousBackup {
   /** Once this is set, only the work that a restore needs is started. */
   #isStopping = false;
   #isStopped = false;
-  /** Once this is known, it is not checked again, so a run that overlaps with its successor keeps its backup. */
-  #wasLatestRun = false;
+  /** Whether this is a sole member that restores itself. It writes nothing to the target until it has begun its run. */
+  readonly #needsRun: boolean;
+  #runName: string | undefined;
+  /** Set once writes wait for the target. */
+  #gate: ApplyGate | undefined;
+  #replaced: ReplacedError | undefined;
+  #isServing = false;
   /** Lifts the rate limit of the running base backup. */
   #hurry: PromiseWithResolvers<void> | undefined;
   #lastRoundAtMs = -Infinity;
@@ -112,6 +124,7 @@ export class ContinuousBackup {
   constructor(options: ContinuousBackupOptions) {
     this.#options = options;
     this.#marks = new TimeMarks(options.env.clock, options.store, options.replica);
+    this.#needsRun = options.settings.restores === true && options.store.members.length === 1;
   }
 
   start(): void {
@@ -119,16 +132,84 @@ export class ContinuousBackup {
   }
 
   /**
-   * Throws `RefusedTargetError` if a store that restores itself is out of date, or must not use the target. It waits for as
-   * long as the target responds. Otherwise a later round repeats the check, and a refusal then stops the member.
+   * A sole member that restores itself must await this before it serves anybody. This fences the earlier runs, and uploads all that the
+   * store has. Throws `StaleDirectoryError`, `ReplacedError`, or `RefusedTargetError`, which includes a target that fails.
    */
-  async beforeServing(): Promise<void> {
+  async beginRun(): Promise<void> {
+    const { env, logger, settings, store, log, replica, terms } = this.#options;
     try {
-      await this.#options.replica.linearize(true);
-      if (this.#options.settings.isTakeover !== true) await this.#checkTarget();
-    } catch (error) {
-      if (error instanceof RefusedTargetError) throw error;
+      await replica.linearize(true);
+      // The processes of a shared store have one log, so they share a run.
+      const continued = settings.isRestored === true || settings.isTakeover === true ? timelineOf(store).run : undefined;
+      const run = (this.#runName = continued ?? (await this.#claimForDirectory()));
+      logger.info('uploading the store before it serves', { to: settings.place.title, run });
+      const position = this.#position;
+      await this.#catchUp(position, false);
+      const shortfall = this.#shortfall(position);
+      if (shortfall !== undefined) throw this.#replaced ?? new Error(shortfall, { cause: this.#failing.get('ship')?.error });
+      await removeEarlierClaims(this.#shipperOptions().archive, run);
+    } catch (cause) {
+      if (cause instanceof RefusedTargetError || cause instanceof StaleDirectoryError || cause instanceof ReplacedError) throw cause;
+      throw new RefusedTargetError(`no write could be kept, because ${settings.place.title} is failing: ${messageIn(terms, cause)}`);
     }
+    this.#isServing = true;
+    if (settings.waits !== false) this.#gate = new ApplyGate({ env, store, log, replica, upload: (index) => this.#upload(index) });
+  }
+
+  /** Begins a run on a directory that has not just been restored. It needs a new timeline, because a copy may be using the old one. */
+  async #claimForDirectory(): Promise<string> {
+    const { env, store } = this.#options;
+    const options = this.#shipperOptions();
+    // The first check keeps a leftover from stopping the running store. The second sees what that has written meanwhile.
+    const run = await claimRun(env, options.archive, await checkDirectory(options));
+    const timelines = await checkDirectory(options);
+    const record = timelineOf(store);
+    const parent = { id: options.timeline, index: store.state.appliedIndex };
+    if (timelines.some(({ id }) => id === record.id)) await this.#beginTimeline({ origin: 'restart', parent, run });
+    else await this.#beginTimeline({ ...(!isUnused(store) && record.origin === 'first-start' && { parent }), ...record, run });
+    return run;
+  }
+
+  /** See `ReplicaOptions.beforeApply`. */
+  beforeApply(entries: readonly Entry[]): Promise<void> | undefined {
+    return this.#gate?.beforeApply(entries);
+  }
+
+  /** See `ApplyGateOptions.upload`. */
+  async #upload(index: number): Promise<boolean> {
+    if (this.#shipper?.base === undefined) await this.#catchUp(this.#position, false);
+    const shipper = this.#shipper;
+    try {
+      if (shipper?.base !== undefined) {
+        await shipper.shipAhead(index);
+        await this.#checkFence(shipper.archive);
+        // A round may have found meanwhile that the segment has nothing to follow.
+        return this.#shipper?.base !== undefined;
+      }
+    } catch (error) {
+      if (error instanceof ReplacedError) this.#noteReplaced(error);
+      else this.#onFailure('ship', error);
+    }
+    if (this.#replaced) throw this.#replaced;
+    // The applier is about to be stopped, and the gate must not go on trying.
+    return this.#isStopped ? new Promise<never>(() => {}) : false;
+  }
+
+  /** Throws `ReplacedError`. If the target has been emptied, this detaches, and the next round fills it again. */
+  async #checkFence(archive: Archive): Promise<void> {
+    if (this.#runName === undefined || (await holdsClaim(archive, this.#runName))) return;
+    this.losses++;
+    this.#restart('the claim of this run is missing: the backup target was emptied or is not mounted');
+  }
+
+  /** Ends all calls to the target. The shipper stays, because it knows which writes are missing. */
+  #noteReplaced(error: ReplacedError): void {
+    if (this.#replaced) return;
+    this.#replaced = error;
+    this.#abort.abort(new DetachedError(error.message));
+    // A start that is overtaken rejects instead.
+    const { isTakeover = false, onNotice } = this.#options.settings;
+    if (this.#isServing || isTakeover) onNotice?.({ kind: 'replaced', message: error.message });
   }
 
   /**
@@ -138,7 +219,7 @@ export class ContinuousBackup {
   async onReady(isEmbedded: boolean): Promise<void> {
     const { replica, settings, onFatal } = this.#options;
     if (replica.isCurrent) await this.#marks.take();
-    const check = settings.isTakeover === true ? Promise.resolve() : this.#checkTarget();
+    const check = settings.isTakeover === true || this.#needsRun ? Promise.resolve() : this.#checkTarget();
     const refusal = await this.#within(START_CHECK_MS, check).catch((error: unknown) => error);
     if (refusal instanceof RefusedTargetError) onFatal(refusal);
     else if (isEmbedded && replica.isCurrent && !this.#isStopped) this.#tick();
@@ -211,11 +292,14 @@ export class ContinuousBackup {
 
   /** Returns the reason why a restore may lack a write up to `position`, if there is one. */
   #shortfall(position: Position): string | undefined {
+    if (this.#gate && this.#options.store.members.length === 1 && this.#shipper?.base && this.#shipper.end >= this.#gate.safeIndex)
+      return undefined;
     try {
       if (this.#shipper?.hasWritesUpTo(position) === true) return undefined;
     } catch (error) {
       return messageIn(this.#options.terms, error); // The log cannot be read.
     }
+    if (this.#replaced) return this.#replaced.message;
     const failure = this.#failing.get('ship') ?? this.#failing.get('base');
     return failure ? messageOf(failure.error) : 'the backup is still being written';
   }
@@ -237,24 +321,30 @@ export class ContinuousBackup {
   /**
    * Stops the backup, after trying for up to `withinMs` to ship the tail of the log. The member must no longer be
    * acknowledging writes. If it `hasFailed`, its replica is not used.
+   *
+   * @returns The reason why the backup lacks writes, if that has been reported.
    */
-  async stop(withinMs = 0, hasFailed = false): Promise<void> {
-    const { logger, settings } = this.#options;
+  async stop(withinMs = 0, hasFailed = false): Promise<string | undefined> {
+    const { logger, settings, terms } = this.#options;
     this.prepareStop();
     const position = this.#position;
-    if (withinMs > 0 && position.index > 0)
-      await this.#within(withinMs, this.#shipTail(position, hasFailed)).catch((error: unknown) => {
-        if (this.#shortfall(position) === undefined) return;
-        const reason = messageOf(error);
-        logger.warn('the last entries of the log are not in the backup; the next leader will ship them', { reason });
-        settings.onFailure?.({ message: messageIn(this.#options.terms, error), error, isAtStop: true });
-      });
+    let reason: string | undefined;
+    const report = (error: unknown): void => {
+      if (this.#shortfall(position) === undefined) return;
+      reason = messageOf(error);
+      const outlook = this.#needsRun ? '' : '; the next leader will ship them';
+      logger.warn(`the last entries of the log are not in the backup${outlook}`, { reason });
+      settings.onFailure?.({ message: messageIn(terms, error), error, isAtStop: true });
+    };
+    if (this.#replaced && this.#isServing) report(this.#replaced);
+    else if (withinMs > 0 && position.index > 0) await this.#within(withinMs, this.#shipTail(position, hasFailed)).catch(report);
     this.#leaderState = undefined;
     this.#isStopped = true;
     this.#detach('this member is shutting down');
     this.#hurry?.resolve();
     // The base backup is the only task that still uses this member's files after its calls are aborted.
     await this.#running.get('base');
+    return reason;
   }
 
   /**
@@ -292,6 +382,7 @@ export class ContinuousBackup {
 
   #tick(): void {
     const { env, replica } = this.#options;
+    if (this.#needsRun && this.#runName === undefined) return;
     if (!this.#isMarking && replica.leader !== undefined) {
       this.#isMarking = true;
       // Taking a mark fails without a quorum. That is harmless, because nothing is committed either.
@@ -308,28 +399,38 @@ export class ContinuousBackup {
   }
 
   #run(task: Task, work: () => Promise<void>): void {
-    const { env, logger, settings, store, onFatal } = this.#options;
     const failedAtMs = task === 'ship' ? undefined : this.#failing.get(task)?.atMs;
-    if (this.#isStopped || this.#running.has(task) || env.clock.monotonicMs() < (failedAtMs ?? -Infinity) + RETRY_MS) return;
-    const onFailure = (error: unknown): void => {
-      if (error instanceof DetachedError || this.#leaderState === undefined) return;
-      if (error instanceof DamageError && error.part === 'raft' && store.members.length > 1) onFatal(error);
-      // Its disk is not expected to last, so it would lose every further write.
-      if (error instanceof RefusedTargetError && settings.restores === true) onFatal(error);
-      const atMs = env.clock.monotonicMs();
-      this.failures++;
-      this.#failing.set(task, { error, atMs });
-      // Calls keep a process alive. Without a pause between two silent ones, it would never notice that it has run out of work.
-      if (error instanceof SilentTargetError) this.#leaderState.ticks = 1;
-      if (!this.#errors.admit(atMs)) return;
-      logger.error(FAILURE_MESSAGES[task], { to: settings.place.title, reason: messageOf(error) });
-      settings.onFailure?.({ message: `${FAILURE_MESSAGES[task]}: ${messageIn(this.#options.terms, error)}`, error, isAtStop: false });
-    };
-    const done = work().then(() => void this.#failing.delete(task), onFailure);
+    const isResting = this.#options.env.clock.monotonicMs() < (failedAtMs ?? -Infinity) + RETRY_MS;
+    if (this.#isStopped || this.#replaced || this.#running.has(task) || isResting) return;
+    const done = work().then(
+      () => void this.#failing.delete(task),
+      (error: unknown) => this.#onFailure(task, error),
+    );
     this.#running.set(
       task,
       done.finally(() => this.#running.delete(task)),
     );
+  }
+
+  #onFailure(task: Task, error: unknown): void {
+    const { env, logger, settings, store, terms, onFatal } = this.#options;
+    if (error instanceof DetachedError || this.#leaderState === undefined) return;
+    if (error instanceof ReplacedError) {
+      this.#noteReplaced(error);
+      // A deployment that its host is ending anyway has not failed.
+      return this.#isStopping ? undefined : onFatal(error);
+    }
+    if (error instanceof DamageError && error.part === 'raft' && store.members.length > 1) onFatal(error);
+    // Its disk is not expected to last, so it would lose every further write.
+    if (error instanceof RefusedTargetError && settings.restores === true) onFatal(error);
+    const atMs = env.clock.monotonicMs();
+    this.failures++;
+    this.#failing.set(task, { error, atMs });
+    // Calls keep a process alive. Without a pause between two silent ones, it would never notice that it has run out of work.
+    if (error instanceof SilentTargetError) this.#leaderState.ticks = 1;
+    if (!this.#errors.admit(atMs)) return;
+    logger.error(FAILURE_MESSAGES[task], { to: settings.place.title, reason: messageOf(error) });
+    settings.onFailure?.({ message: `${FAILURE_MESSAGES[task]}: ${messageIn(terms, error)}`, error, isAtStop: false });
   }
 
   /** Skips the round, or only renews the head, if the backup is healthy and nothing has been written. */
@@ -337,6 +438,8 @@ export class ContinuousBackup {
     const shipper = this.#shipper;
     const isRoundDue = this.#options.env.clock.monotonicMs() - this.#lastRoundAtMs >= MAX_IDLE_MS;
     if (shipper === undefined || isRoundDue || this.#failing.size > 0) return this.#shipRound();
+    // A run that only reads would otherwise never learn of its successor.
+    if (this.#runName !== undefined && (await isClaimGone(shipper.archive, this.#runName))) await this.#checkFence(shipper.archive);
     const now = await this.#marks.take();
     if (!shipper.hasWritesUpTo(now) || this.#isBaseBackupDue(shipper, now.index) || !(await shipper.renewHead(now)))
       return this.#shipRound();
@@ -408,7 +511,8 @@ export class ContinuousBackup {
     // them.
     const { place, keys, restores } = settings;
     const archive = new Archive(place, { env, keys, allowsUnencrypted: true, timeoutMs: callTimeoutMs(place), signal });
-    return { env, archive, timeline: timelineIdOf(store), store, log, marks: this.#marks, restoresItself: restores === true };
+    const run = this.#runName === undefined ? undefined : { name: this.#runName, checkFence: this.#checkFence.bind(this) };
+    return { env, archive, timeline: timelineIdOf(store), store, log, marks: this.#marks, restoresItself: restores === true, run };
   }
 
   async #ensureAttached(): Promise<LogShipper> {
@@ -426,25 +530,20 @@ export class ContinuousBackup {
       return this.#ensureAttached();
     }
     const options = this.#shipperOptions();
+    if (this.#runName !== undefined) await renewClaim(options.archive, this.#runName);
     await this.#checkTarget();
     const shipper = await LogShipper.attach(options);
     signal.throwIfAborted();
     return (this.#shipper = shipper);
   }
 
-  async #checkTarget(): Promise<void> {
-    const { settings, store } = this.#options;
-    const { archive } = this.#shipperOptions();
-    await checkTarget(archive, timelineOf(store));
-    if (this.#wasLatestRun || settings.restores !== true || settings.isTakeover === true) return;
-    await checkIsLatestRun(archive, timelineOf(store), store.state.revision);
-    this.#wasLatestRun = true;
+  #checkTarget(): Promise<void> {
+    return checkTarget(this.#shipperOptions().archive, timelineOf(this.#options.store));
   }
 
   async #beginTimeline(record: TimelineRecord): Promise<void> {
     const { env, logger, replica } = this.#options;
     const id = hex(env.random.bytes(TIMELINE_ID_BYTES));
-    this.#wasLatestRun = true;
     await replica.propose({ kind: 'timeline', request: encodeTimeline({ ...record, id }) });
     logger.info('the backup continues on a new timeline', { timeline: id, origin: record.origin, parent: record.parent?.id });
   }
@@ -452,6 +551,8 @@ export class ContinuousBackup {
   async #leaveTimeline(fork: ForkDetectedError): Promise<void> {
     const { logger, store, replica } = this.#options;
     this.#detach(fork.message);
+    if (this.#runName !== undefined)
+      throw new RefusedTargetError(`${fork.message}: stop the copy of this store that backs up there, and start this one again`);
     if (!replica.canPropose('timeline'))
       throw new Error(
         `${fork.message}; the backup will move to a new timeline once all members are upgraded, connected, and run without --hold-feature-level`,
@@ -520,14 +621,16 @@ export class ContinuousBackup {
   }
 
   async #merge(shipper: LogShipper, recent: readonly Segment[]): Promise<void> {
-    const pending = recent.filter(({ index }) => index > shipper.mergedIndex);
     const archive = new Archive(shipper.archive, { allowsUnencrypted: false });
     const onCorrupt = (segment: Segment): void => void (shipper.corruptSegment = segment);
-    shipper.mergedIndex =
-      (await mergeOldest(
-        { archive, timeline: shipper.timeline, writer: shipper.writer, baseIndex: shipper.base?.index, onCorrupt },
-        pending,
-      )) ?? shipper.mergedIndex;
+    // With a segment for each write, one merge in each round would not keep up.
+    do {
+      const { timeline, writer, base } = shipper;
+      const pending = recent.filter(({ index }) => index > shipper.mergedIndex);
+      const mergedIndex = await mergeOldest({ archive, timeline, writer, baseIndex: base?.index, onCorrupt }, pending);
+      if (mergedIndex === undefined) return;
+      shipper.mergedIndex = mergedIndex;
+    } while (this.#gate && !this.#isStopping && (shipper.base?.index ?? 0) >= this.#wantedBaseIndex);
   }
 }
 

@@ -4,7 +4,8 @@
 // Invariants:
 // 1. Only committed entries are shipped, so the segments of two members agree wherever they overlap.
 // 2. Apart from the first, a head is written only when a base backup and contiguous segments reach its position.
-// 3. Nothing more is written to a timeline once entries of another cluster were seen in it (`ForkDetectedError`).
+// 3. For a store that restores itself, a head is written only if the fence has held after the upload of those segments.
+// 4. Nothing more is written to a timeline once entries of another cluster were seen in it (`ForkDetectedError`).
 import { defined, hex, logIndex } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import type { Store } from '@distrokv/mvcc';
@@ -55,10 +56,14 @@ export interface LogShipperOptions {
   readonly marks: TimeMarks;
   /** See `Head.restoresItself`. */
   readonly restoresItself: boolean;
+  /** Set once such a store has begun its run. `checkFence` rejects unless that still has the highest claim. */
+  readonly run?: { readonly name: string; readonly checkFence: (archive: Archive) => Promise<void> } | undefined;
 }
 
 /** The newest base backup, from which the log continues without a gap. */
 export interface CurrentBaseBackup extends BaseBackupRef, Pick<Manifest, 'bytes' | 'keyId' | 'clockMs'> {}
+
+type SegmentMark = Omit<ConfirmedMark, 'confirmedAtMs'>;
 
 export class LogShipper {
   readonly timeline: string;
@@ -87,6 +92,10 @@ export class LogShipper {
   #clockOffsetMs = 0;
   /** The names of listed segments that are known to belong to this cluster. */
   #verifiedSegments = new Set<string>();
+  /** Settles when no segment is being written. */
+  #shipping: Promise<unknown> = Promise.resolve();
+  /** The end of the shipped log when `inspect` last began to list it. */
+  #inspectedEnd = 0;
 
   /**
    * Creates a shipper that resumes where the previous leader stopped, if this member's log reaches back that far.
@@ -117,6 +126,7 @@ export class LogShipper {
       if (all.some((each) => each.id === timeline && isSuperseded(each, all))) throw new Error('another cluster has replaced this one');
     }
     while (shipper.#end < now.index) await shipper.#shipSegment();
+    await options.run?.checkFence(archive);
     // The writes are safe by now, so a failure here is not worth a report.
     await shipper.#recordTail(now).catch(() => {});
   }
@@ -222,6 +232,7 @@ export class LogShipper {
   async inspect(): Promise<{ readonly recent: readonly Segment[]; readonly now: ConfirmedMark }> {
     const { archive, timeline, marks } = this.#options;
     const recent: Segment[] = [];
+    this.#inspectedEnd = this.#end;
     for await (const segment of scanSegments(archive, timeline, this.mergedIndex)) recent.push(segment);
     const now = await marks.take();
     for (const segment of recent) {
@@ -256,7 +267,7 @@ export class LogShipper {
     if (base === undefined) return undefined;
     if (corruptSegment && corruptSegment.index > base.index) return `${archive.titleOf(corruptSegment.name)} is corrupt`;
     const nowMs = this.#options.env.clock.monotonicMs();
-    const isContiguous = contiguousEnd(recent, Math.max(base.index, this.mergedIndex, this.#legacyEnd)) >= this.#end;
+    const isContiguous = contiguousEnd(recent, Math.max(base.index, this.mergedIndex, this.#legacyEnd)) >= this.#inspectedEnd;
     if (isContiguous && nowMs - this.#fullyCheckedAtMs < FULL_CHECK_MS) return undefined;
     // A listing that overlaps a merge can miss both an input and the output, so a second one has to agree.
     const damage = (await this.#findMissing(base)) && (await this.#findMissing(base));
@@ -268,7 +279,7 @@ export class LogShipper {
   async #findMissing(base: BaseBackupRef): Promise<string | undefined> {
     const { archive, timeline } = this;
     const end = contiguousEnd(await segmentsAfter(archive, timeline, base.index), base.index);
-    if (end < this.#end) return `${archive.titleOf(timeline)} has a gap in its log after position ${end}`;
+    if (end < this.#inspectedEnd) return `${archive.titleOf(timeline)} has a gap in its log after position ${end}`;
     const manifest = await unlessUnreadable(readManifest(archive, base.name));
     if (manifest === undefined) return `the manifest of ${archive.titleOf(base.name)} is corrupt`;
     const part = await findMissingPart(archive, base.name, manifest);
@@ -276,8 +287,9 @@ export class LogShipper {
   }
 
   async #verifySegment(segment: Segment, now: ConfirmedMark): Promise<void> {
-    const { env, archive, log } = this.#options;
-    if (segment.index > now.index) throw this.#forkError();
+    const { env, archive, log, run } = this.#options;
+    // A run ships its writes before it applies them.
+    if (segment.index > Math.max(now.index, run ? log.lastIndex() : 0)) throw this.#forkError();
     if (segment.index < log.firstIndex()) return;
     await log.whenDurable(logIndex(segment.index));
     for (const { entries } of (await unlessUnreadable(readSegment(archive, segment))) ?? []) {
@@ -295,10 +307,11 @@ export class LogShipper {
    * backup yet.
    */
   async ship(now: ConfirmedMark): Promise<boolean> {
-    const { archive, timeline, marks } = this.#options;
-    while (this.#end < now.index) await this.#shipSegment();
+    const { archive, timeline, marks, run } = this.#options;
+    await this.#shipUpTo(now.index);
     marks.dropShipped(this.#end);
     if (this.base === undefined) return false;
+    await run?.checkFence(archive);
     const previous = this.#head?.index === 0 ? undefined : this.#head;
     const head = await this.#headAt({ index: now.index, revision: now.revision, timeMs: now.confirmedMs }, previous);
     if (this.#head?.index === 0) await markPredecessors(archive, timeline);
@@ -306,6 +319,23 @@ export class LogShipper {
     await writeHead(archive, timeline, head);
     this.#written = head;
     return true;
+  }
+
+  /** Ships committed entries that have not been applied yet. Their revision is unknown, so the segment's name has a lower one. */
+  shipAhead(index: number): Promise<void> {
+    const { env, store } = this.#options;
+    const timeMs = Math.ceil(env.clock.wallMs());
+    return this.#shipUpTo(index, { index, revision: store.watches.revision, timeMs, confirmedMs: timeMs });
+  }
+
+  /** Writes one segment at a time, because a round and a waiting write may both call it. */
+  #shipUpTo(index: number, ahead?: SegmentMark): Promise<void> {
+    if (this.#end >= index) return Promise.resolve();
+    const shipped = this.#shipping.then(async () => {
+      while (this.#end < index) await this.#shipSegment(ahead);
+    });
+    this.#shipping = shipped.catch(() => {});
+    return shipped;
   }
 
   /**
@@ -341,6 +371,7 @@ export class LogShipper {
       clockMs: this.clockMs,
       origin,
       parent,
+      run: this.#options.run?.name,
       follows,
       followsRevision,
       restoresItself,
@@ -353,9 +384,10 @@ export class LogShipper {
     return this.#end >= this.#options.log.firstIndex() - 1;
   }
 
-  async #shipSegment(): Promise<void> {
+  async #shipSegment(ahead?: SegmentMark): Promise<void> {
     const { env, archive, timeline, log, marks } = this.#options;
-    const { before, after } = marks.around(this.#end);
+    const { before, after: applied } = marks.around(this.#end);
+    const after = ahead ? [...applied, ahead] : applied;
     const head = this.#head && this.#head.index <= this.#end ? this.#head : undefined;
     const from = this.#end + 1;
     const chunks: Uint8Array[] = [];

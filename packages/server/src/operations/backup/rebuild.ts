@@ -68,7 +68,7 @@ export async function rebuildStore(options: RebuildOptions): Promise<RebuiltPoin
     const lastIndex = plan.pieces.at(-1)?.index ?? baseIndex;
     const afterEach = ({ index }: Segment): Promise<void> =>
       onProgress(fraction + (1 - fraction) * Math.min(1, (index - baseIndex) / Math.max(1, lastIndex - baseIndex)));
-    await replayWithRelisting(archive, plan, replayer, afterEach);
+    await replayWithRelisting(archive, plan.cluster, plan.pieces as readonly Segment[], replayer, afterEach);
     const { revision, position, timeMs, lastChange, isDone } = replayer;
     const isShort =
       restorePoint.revision !== undefined &&
@@ -88,24 +88,35 @@ export async function rebuildStore(options: RebuildOptions): Promise<RebuiltPoin
   }
 }
 
+/** Brings a rebuilt store up to what one listing shows of its timeline, or up to a gap. Returns its last entry, which is then durable. */
+export async function replayNewSegments(archive: Archive, timeline: string, engine: Engine): Promise<number> {
+  const replayer = new LogReplayer({ archive, engine, restorePoint: {}, digest: undefined, timeMs: 0 });
+  const { index } = replayer.position;
+  const segments = contiguousSegments(await segmentsAfter(archive, timeline, index), index);
+  await replayWithRelisting(archive, timeline, segments, replayer, () => Promise.resolve());
+  await engine.flush();
+  return replayer.position.index;
+}
+
 /**
- * Replays the plan's segments, and lists the target again if one is missing. A running leader merges small segments and
+ * Replays the segments, and lists the target again if one is missing. A running leader merges small segments and
  * removes them, which moves their entries to a segment with a different name.
  */
 async function replayWithRelisting(
   archive: Archive,
-  plan: RestorePlan,
+  timeline: string,
+  planned: readonly Segment[],
   replayer: LogReplayer,
   afterEach: (segment: Segment) => Promise<void>,
 ): Promise<void> {
-  for (let segments = plan.pieces as readonly Segment[]; ;) {
+  for (let segments = planned; ;) {
     try {
       return await replayer.replay(segments, afterEach);
     } catch (error) {
       if (!(error instanceof MissingObjectError)) throw error;
       const { index } = replayer.position;
       const missing = segments.find((segment) => segment.index > index);
-      segments = contiguousSegments(await segmentsAfter(archive, plan.cluster, index), index);
+      segments = contiguousSegments(await segmentsAfter(archive, timeline, index), index);
       if (segments[0] === undefined || segments[0].name === missing?.name) throw error;
     }
   }

@@ -1,24 +1,18 @@
 // Tests that a timeline which a restore has replaced is removed when its retention period has passed, and that no other is.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { hostConfig } from '@distrokv/sim/world';
 import type { BackupSettings } from '../../common/backup-target.ts';
 import { BackupFixture } from '../../test-support/backup-fixture.ts';
-import { restoreBackup } from './point-in-time-restore.ts';
-import { planRestore } from './restore-plan.ts';
 
 const keepMs = 30_000;
 
 /** Starts the member `name` on the latest state, which either it or an operator restores. */
 async function deploy(t: BackupFixture, name: string, restores: boolean, settings: Partial<BackupSettings> = {}): Promise<void> {
-  if (!restores) {
-    const [env, plan] = [{ ...t.env, fs: t.members.diskOf(name) }, await planRestore(t.target, {})];
-    await t.waitFor(restoreBackup({ env, place: t.target, plan, member: hostConfig(name), onProgress: () => Promise.resolve() }));
-  }
+  if (!restores) await t.restoreInto(name);
   await t.start({ keepMs, restores, ...settings }, name);
 }
 
-const folders = (t: BackupFixture): Promise<string[]> => t.env.fs.readDirectory('/backup');
+const folders = async (t: BackupFixture): Promise<string[]> => (await t.env.fs.readDirectory('/backup')).filter((name) => name !== 'runs');
 
 for (const restores of [false, true])
   test(`runs that are each shorter than the period keep it restorable, and little more, with restores: ${restores}`, async () => {
@@ -72,15 +66,12 @@ for (const takesWrites of [false, true])
     assert.equal((await t.rebuild({ cluster: production })).keys, takesWrites ? 'a' : '');
   });
 
-test('a store that restores itself removes a deployment that was rolled back, and one that was killed at its start', async () => {
+test('a store that restores itself removes its earlier runs, and one that has failed at its start', async () => {
   const t = new BackupFixture();
+  await deploy(t, 'n0', true);
+  const full = t.intercepted((call, name) => call !== 'get' && name.endsWith('/files') && Promise.reject(new Error('full')));
+  await assert.rejects(deploy(t, 'failed', true, { place: full }), /full/);
   await deploy(t, 'n1', true);
-  await deploy(t, 'rolled-back', true);
-  await t.put('lost', '', 'rolled-back');
-  await t.stop('rolled-back');
-  const full = t.intercepted((call, name) => call !== 'get' && name.endsWith('/files') && Promise.reject(new Error('killed')));
-  await deploy(t, 'killed', true, { place: full });
-  await t.stop('killed', 0);
   await t.put('a');
   assert.equal((await folders(t)).length, 3);
   await t.advance(3 * keepMs);

@@ -51,8 +51,10 @@ export async function pruneReplacedTimelines(archive: Archive, own: Headed, keep
 
 /** Returns the time of the timeline's last object, or `Infinity` if `lineage` has not replaced it. */
 async function replacedSinceMs(archive: Archive, { id, head }: Headed, lineage: readonly Headed[]): Promise<number> {
-  // Of two overlapping runs of such a store, a restore takes the one that lasted longer, whatever the other has written.
-  const isSameStore = head?.restoresItself === true && lineage[0]?.head?.restoresItself === true;
+  const ownRun = lineage[0]?.head?.run;
+  // A later run is not this one's to remove, although a paused process may not have learned of it yet.
+  if (ownRun !== undefined && (head?.run ?? '') > ownRun) return Infinity;
+  const isSameStore = ownRun !== undefined && head?.restoresItself === true;
   const timeline = await readTimeline(archive, id);
   if (timeline) return isSameStore || isSuperseded(timeline, lineage) ? Math.max(timeline.end.timeMs, head?.timeMs ?? 0) : Infinity;
   // Either its first base backup or its removal was interrupted.

@@ -241,9 +241,10 @@ class Standby implements FollowedSource<LogReplayer> {
       const head = other === id ? undefined : await unlessUnreadable(readHead(archive, other));
       if (head !== undefined && head.index > 0) others.push({ id: other, head });
     }
+    const own = { id, end: { index: position.index, revision }, head: await unlessUnreadable(readHead(archive, id)) };
     // A marker also reveals a successor that came from a snapshot, or whose key this standby lacks.
     const successor =
-      others.find((other) => isSuperseded({ id, end: { index: position.index, revision } }, [other]))?.id ??
+      others.find((other) => isSuperseded(own, [other]))?.id ??
       (await listSuccessors(archive, id)).find((marker) => marker.revision === revision)?.successor;
     await this.#directory.update({ successor, knownRevision: Math.max(0, ...others.map(({ head }) => endOf(head).revision)) });
   }

@@ -9,7 +9,7 @@ import type { TimelineRecord } from '../../data-dir/timeline-record.ts';
  * The contents of the head. Every write that was acknowledged before `timeMs` is in the backup, at or before the entry
  * `index`. A timeline gets a head with the index 0 before its first base backup, so that a complete one never lacks a head.
  */
-export interface Head extends Mark, Pick<TimelineRecord, 'origin' | 'parent'> {
+export interface Head extends Mark, Pick<TimelineRecord, 'origin' | 'parent' | 'run'> {
   /**
    * The backup clock: the total time for which leaders have backed up this timeline, measured by their monotonic
    * clocks. Retention uses it, so jumps of the wall clock do no harm.
@@ -25,7 +25,7 @@ export interface Head extends Mark, Pick<TimelineRecord, 'origin' | 'parent'> {
   readonly tail?: Mark | undefined;
   /** Set while nothing is written: the time until the leader will renew the head, unless a write comes first. */
   readonly idleMs?: number | undefined;
-  /** Whether the store is restored at each start on an empty directory, without an operator who could choose a timeline. */
+  /** Whether the store is restored at each start on an empty directory. Up to version 0.9, such a head has no `run`. */
   readonly restoresItself?: boolean | undefined;
 }
 

@@ -10,6 +10,8 @@
 // remains a candidate next to a clone from a restore drill, and so does a lost cluster next to an unrelated, empty
 // successor. If several candidates remain, the operator must choose.
 //
+// The runs of a store that restores itself fence each other (`run-claims.ts`), so among those the highest one supersedes the rest.
+//
 // If the newest timeline were missing, the one before it would pass for the latest. So a new timeline leaves a marker in each
 // candidate that it finds, which counts for as long as that one changes no key.
 import { EMPTY } from '@distrokv/base';
@@ -143,22 +145,30 @@ export async function relatedTimelines(
     for (const ancestor of family) for (const each of timelines) if (each.head?.parent?.id === ancestor) family.add(each.id);
   const ancestors = new Set<string | undefined>([parent]);
   for (const ancestor of ancestors) ancestors.add(timelines.find((each) => each.id === ancestor)?.head?.parent?.id);
-  // The restore has passed over these, although they took writes during an overlap.
-  const hasLost = (each: Timeline): boolean =>
+  // Nobody is there to choose at the next start, so this timeline also takes over from the candidates that it does not descend from.
+  const isPassedOver = (each: Timeline): boolean =>
     restoresItself && (each.head?.restoresItself === true || ancestors.has(each.id)) && !isSuperseded(each, timelines);
-  const related = timelines.filter((each) => family.has(each.id) || hasLost(each));
+  const related = timelines.filter((each) => family.has(each.id) || isPassedOver(each));
   return {
     follows: Object.fromEntries(related.map((each) => [each.id, `${each.end.index}/${each.head?.clockMs ?? 0}`])),
     followsRevision: Object.fromEntries(related.map((each) => [each.id, each.end.revision])),
   };
 }
 
-/** Whether one of the timelines in `by` took over from `timeline`, which has changed no key since. */
+/** Whether one of the timelines in `by` took over from `timeline`, which has acknowledged no change of a key since. */
 export function isSuperseded(
-  { id, end }: { readonly id: string; readonly end: Pick<Mark, 'index' | 'revision'> },
+  { id, end, head: own }: { readonly id: string; readonly end: Pick<Mark, 'index' | 'revision'>; readonly head?: Head | undefined },
   by: readonly Pick<Timeline, 'head'>[],
 ): boolean {
-  return by.some(({ head }) => head?.followsRevision?.[id] === end.revision || head?.follows[id]?.startsWith(`${end.index}/`));
+  return by.some(({ head }) => {
+    if (head === undefined) return false;
+    if (head.run !== undefined && own?.run !== undefined) return head.run > own.run;
+    // A version that reads no claims goes on writing until its host stops it.
+    if (head.run !== undefined && own?.restoresItself === true) return head.follows[id] !== undefined;
+    // A run uploads a write before it knows the revision, so only the position shows its last one.
+    if (own?.run === undefined && head.followsRevision?.[id] === end.revision) return true;
+    return head.follows[id]?.startsWith(`${end.index}/`) === true;
+  });
 }
 
 /** Leaves the markers of the timeline `id`, which must have a complete base backup. */
@@ -196,24 +206,35 @@ export async function checkIsLatest(archive: Archive, id: string, setting: strin
 export async function chooseTimeline(target: BackupPlace, timeMs: number): Promise<string> {
   const archive = new Archive(target);
   const ids = await timelineIds(archive);
-  const id = ids.length === 1 ? (ids[0] as string) : await chooseAmongSeveral(archive, timeMs);
+  const id = ids.length === 1 ? (ids[0] as string) : await chooseAmong(archive, await listTimelines(archive), timeMs);
   // A moment that the timeline covers needs no successor, and a later one is refused for its own reason.
   if (timeMs === Infinity) await checkIsLatest(archive, id, '--timeline');
   return id;
 }
 
-async function chooseAmongSeveral(archive: Archive, timeMs: number): Promise<string> {
-  const timelines = await listTimelines(archive);
+/** Like `chooseTimeline`, for a caller that has listed the timelines. It does not check that the latest one is there. */
+export async function chooseAmong(archive: Archive, timelines: readonly Timeline[], timeMs: number): Promise<string> {
   if (timelines.length === 0) throw await noBackupError(archive);
   const started = timelines.filter(({ bases }) => bases.some((base) => base.timeMs <= timeMs));
   const current = started.length === 0 ? timelines.slice(0, 1) : started.filter((timeline) => !isSuperseded(timeline, started));
   const covering = current.filter(({ end }) => end.timeMs >= timeMs);
-  const candidates = covering.length > 0 ? covering : current;
+  const outlasting = started.filter((timeline) => !current.includes(timeline) && current.every((each) => hasOutlasted(timeline, each)));
+  const candidates = covering.length > 0 ? covering : [...current, ...outlasting];
   if (candidates.length === 1) return (candidates[0] as Timeline).id;
-  // Deployments of such a store overlap, and a new one may be rolled back. The run that lasted longest has served its users since.
+  // Up to version 0.9, the deployments of such a store could overlap. The one that lasted longest has served its users since.
   if (covering.length === 0 && candidates.length > 0 && candidates.every(({ head }) => head?.restoresItself === true))
     return candidates.reduce((latest, each) => (each.end.timeMs > latest.end.timeMs ? each : latest)).id;
   throw new AmbiguityError(archive, candidates, 'choose one', '--timeline');
+}
+
+/**
+ * Whether `timeline` went on running after its successor began, and after that had ended. The successor may then have been a
+ * rehearsal. One that restores itself was a deployment.
+ */
+function hasOutlasted({ id, end, head }: Timeline, successor: Timeline): boolean {
+  const recorded = successor.head?.follows[id];
+  if (recorded === undefined || successor.head?.restoresItself === true) return false;
+  return recorded !== `${end.index}/${head?.clockMs ?? 0}` && end.timeMs > successor.end.timeMs;
 }
 
 /** The error for a target with several candidates. Its message is the `summary`, followed by a line for each of the `choices`. */

@@ -25,7 +25,7 @@ export function hasWritesBetween(log: RaftLog, shipped: Position, now: Position)
   return entries.length < count || !entries.every(isTimekeeping);
 }
 
-function isTimekeeping({ kind, data }: Entry): boolean {
+export function isTimekeeping({ kind, data }: Entry): boolean {
   if (kind !== 'command') return false;
   for (const proposal = new ProposalReader(data); proposal.next();)
     if (!TIMEKEEPING.has(commandKindOf(data, proposal.start, proposal.end))) return false;

@@ -4,6 +4,7 @@ import { RELEASE } from '@distrokv/base';
 import type { ProcessUsage } from '@distrokv/env';
 import type { usage as pb } from '@distrokv/proto';
 import { budgetOf, engineMemoryUsage } from '../../../common/memory-budget.ts';
+import { backupModeOf } from '../../../common/backup-target.ts';
 import { timelineIdOf } from '../../../data-dir/timeline-record.ts';
 import { type ServiceContext, header } from '../context.ts';
 import { quotaOf } from '../../../data-dir/storage/storage-quota.ts';
@@ -33,7 +34,12 @@ export function memberUsageHandlers(context: ServiceContext): Omit<ServiceHandle
   const backup = async ({ flushes }: pb.BackupRequest): Promise<pb.BackupResponse> => {
     const { place, keys = [] } = context.config.backup ?? {};
     const shortfall = flushes ? await context.backups()?.flush() : undefined;
-    return { target: place?.title ?? '', isEncrypted: keys.length > 0, shortfall: shortfall ?? '' };
+    return {
+      target: place?.title ?? '',
+      isEncrypted: keys.length > 0,
+      shortfall: shortfall ?? '',
+      mode: backupModeOf(context.config.backup),
+    };
   };
   return { memory, storage, digest, backup };
 }

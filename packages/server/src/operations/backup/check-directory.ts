@@ -1,0 +1,65 @@
+// Decides whether a store that restores itself may go on from the data directory that it has found.
+//
+// The directory may be a leftover of an earlier run, or a copy inside an image. Going on from it would take back the writes that
+// were acknowledged since. The start then sets it aside, and restores the backup (`restoring-start.ts`).
+import type { Store } from '@distrokv/mvcc';
+import { ServerError } from '../../common/errors.ts';
+import { timelineOf } from '../../data-dir/timeline-record.ts';
+import { anotherStoreError, checkTarget } from './check-target.ts';
+import { ForkDetectedError, LogShipper, type LogShipperOptions } from './log-shipper.ts';
+import { listClaims } from './run-claims.ts';
+import { type Timeline, isSuperseded, listTimelines } from './timelines.ts';
+
+/** The target has writes that the data directory lacks. */
+export class StaleDirectoryError extends ServerError {
+  constructor(title: string) {
+    super('lost-data', `the data directory is behind its backup in ${title}`);
+  }
+}
+
+/**
+ * Returns the timelines of the target. Throws `StaleDirectoryError`, or `RefusedTargetError` if the store must not use the target
+ * at all. The store must have applied its whole log.
+ */
+export async function checkDirectory(options: LogShipperOptions): Promise<Timeline[]> {
+  const { archive, store } = options;
+  const record = timelineOf(store);
+  const timelines = await listTimelines(archive);
+  const own = timelines.find(({ id }) => id === record.id);
+  const rivals = timelines.filter((each) => each !== own && !isSuperseded(each, timelines));
+
+  // A new store has been overtaken by another first start, or the target has gone on from a copy of this directory.
+  const isKnown = own !== undefined || isUnused(store) || timelines.some(({ head }) => head?.parent?.id === record.id);
+  if (record.id !== undefined && record.run === undefined && isKnown && rivals.some(({ head }) => head?.run !== undefined))
+    throw new StaleDirectoryError(archive.title);
+  await checkTarget(archive, record);
+  if (rivals.some((rival) => isLater(rival, store, own))) throw new StaleDirectoryError(archive.title);
+
+  // The numbers of runs say nothing across targets. A run that has not completed its base backup has at least left its claim.
+  if (record.run !== undefined && own === undefined && rivals.length > 0 && !(await listClaims(archive)).includes(record.run))
+    throw anotherStoreError(archive);
+
+  // The directory may have been copied before its run ended.
+  if (own !== undefined)
+    await LogShipper.attach(options).catch((error: unknown) => {
+      throw error instanceof ForkDetectedError ? new StaleDirectoryError(archive.title) : error;
+    });
+  return timelines;
+}
+
+/** Whether the store was created by a first start, and has no keys and no users yet. */
+export function isUnused(store: Store): boolean {
+  return timelineOf(store).origin === 'first-start' && store.state.revision <= 1 && !store.auth.isOn;
+}
+
+function isLater(rival: Timeline, store: Store, own: Timeline | undefined): boolean {
+  const { id, run, raise } = timelineOf(store);
+  const { head, end } = rival;
+  // An operator has restored this state on purpose. That choice holds unless the store has taken writes since.
+  if (id === undefined)
+    return head?.run !== undefined && raise !== undefined && raise.knownRevision > 0 && end.revision > raise.knownRevision;
+  if (run !== undefined && head?.run !== undefined) return head.run > run;
+  if (own !== undefined && head?.restoresItself !== true) return isSuperseded(own, [rival]);
+  // Each restore raises the revision.
+  return end.revision > store.state.revision;
+}

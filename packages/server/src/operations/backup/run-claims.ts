@@ -1,0 +1,78 @@
+// The fence between the runs of a store that restores itself. Each start begins a run, and claims the target with an empty
+// object, `runs/NUMBER-ID`. Only the run with the highest claim may acknowledge writes:
+//
+//   a run:          uploads a segment, then lists the claims, and only then applies the entries
+//   its successor:  writes a higher claim, and only then lists the segments
+//
+// Listings show every completed write, so either the run finds the higher claim, or the successor finds the segment. That
+// needs neither a conditional write nor a clock. A run that has been replaced may still have uploads on their way. They are
+// harmless, because each run has its own timeline, and a restore takes that of the highest run.
+//
+// It would be cheaper for the successor to remove the old claim, and for a run to read its own. But a client repeats a request
+// whose response is late, and the first attempt could then bring a removed claim back.
+import { EMPTY, hex } from '@distrokv/base';
+import type { Env } from '@distrokv/env';
+import { REFUSAL_MARKERS } from '@distrokv/proto';
+import { ServerError } from '../../common/errors.ts';
+import { type Archive, MissingObjectError } from './archive.ts';
+import { forEachConcurrently } from './prefetch.ts';
+import { type Timeline, listTimelines } from './timelines.ts';
+
+const CLAIM_NAME = /^runs\/(\d{16}-[0-9a-f]{16})$/;
+
+/** A later run has claimed the target. */
+export class ReplacedError extends ServerError {
+  constructor({ title }: Archive) {
+    super('replaced', `${REFUSAL_MARKERS.replaced} from ${title}, so this process has stopped using it`);
+  }
+}
+
+/** Returns the runs that have a claim, from the lowest to the highest. */
+export async function listClaims(archive: Archive): Promise<string[]> {
+  return (await archive.list('runs/')).flatMap(({ name }) => CLAIM_NAME.exec(name)?.[1] ?? []);
+}
+
+/**
+ * Begins a run, and returns its name. From then on, no earlier run acknowledges a write. `timelines` are those of the target,
+ * whose runs count too, because a copy of a backup may lack the claims. Throws `ReplacedError` if another start has overtaken this one.
+ */
+export async function claimRun({ random }: Env, archive: Archive, timelines: readonly Timeline[]): Promise<string> {
+  const earlier = [...(await listClaims(archive)), ...timelines.flatMap(({ head }) => head?.run ?? [])];
+  const number = earlier.reduce((highest, run) => Math.max(highest, parseInt(run, 10)), 0) + 1;
+  const run = `${String(number).padStart(16, '0')}-${hex(random.bytes(8))}`;
+  await archive.write(`runs/${run}`, EMPTY);
+  await holdsClaim(archive, run);
+  return run;
+}
+
+/** Resolves to true if `run` has the highest claim, and to false if the target has lost all claims. Throws `ReplacedError`. */
+export async function holdsClaim(archive: Archive, run: string): Promise<boolean> {
+  const highest = (await listClaims(archive)).at(-1);
+  // A lower one belongs to a new store, which has found the target emptied.
+  if (highest !== undefined && highest !== run) throw new ReplacedError(archive);
+  return highest !== undefined;
+}
+
+/** Writes the claim of `run` again if the target has lost it. Throws `ReplacedError`. */
+export async function renewClaim(archive: Archive, run: string): Promise<void> {
+  if (await holdsClaim(archive, run)) return;
+  if ((await listTimelines(archive)).some(({ head }) => (head?.run ?? '') > run)) throw new ReplacedError(archive);
+  await archive.write(`runs/${run}`, EMPTY);
+}
+
+/** A run does this before it serves. It is the sign for which an idle predecessor watches. */
+export async function removeEarlierClaims(archive: Archive, run: string): Promise<void> {
+  const earlier = (await listClaims(archive)).filter((each) => each < run);
+  await forEachConcurrently(earlier, archive.concurrency, (each) => archive.remove(`runs/${each}`));
+}
+
+/** For a run that is idle. A read costs a twelfth of a listing, but it does not prove that there is no successor. */
+export async function isClaimGone(archive: Archive, run: string): Promise<boolean> {
+  try {
+    await archive.get(`runs/${run}`);
+    return false;
+  } catch (error) {
+    if (error instanceof MissingObjectError) return true;
+    throw error;
+  }
+}
