@@ -4,7 +4,7 @@
 //    meanwhile, so a download that fails stops nobody.
 // 2. It claims the target, which fences that process (`operations/backup/run-claims.ts`).
 // 3. It replays what has been written since the download, and installs the store.
-// 4. The member uploads a base backup to the timeline of its run, and only then serves (`ContinuousBackup.beginRun`).
+// 4. The member uploads a base backup to the timeline of its run, and only then serves (`operations/backup/run.ts`).
 //
 // From before the restore's first write until after VERSION, the file RESTORING marks an empty directory. A start that finds it
 // without VERSION either restores again or is refused (`data-dir/storage/storage.ts`).

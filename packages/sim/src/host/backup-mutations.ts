@@ -35,7 +35,7 @@ export const backupMutations: readonly Mutation[] = [
   },
   {
     name: 'backup: a write is applied without a look at the fence',
-    file: 'server/dist/operations/backup/continuous-backup.js',
+    file: 'server/dist/operations/backup/run.js',
     find: 'await shipper.shipAhead(index);',
     replace: 'await shipper.shipAhead(index); return true;',
     scenario: 'deployments',

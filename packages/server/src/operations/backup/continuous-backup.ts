@@ -11,8 +11,7 @@
 // then diverge, so each incarnation of a cluster writes to its own timeline, a separate directory in the backup target
 // (`timelines.ts`).
 //
-// A store that restores itself cannot count on its disk. It fences its predecessor (`run-claims.ts`), and its writes wait for the
-// target (`apply-gate.ts`).
+// A store that restores itself cannot count on its disk. It fences its predecessor, and its writes wait for the target (`run.ts`).
 //
 // A target may bill each request. While nothing is written, the leader therefore only renews the head, once a minute.
 //
@@ -20,21 +19,16 @@
 // backup is due when the last one uses a different key, is older than `everyMs`, or is followed by more log than half
 // its own size, when an object that the latest state depends on is lost, and after a purge.
 import { type LogIndex, Throttle, hex, logIndex, messageOf } from '@distrokv/base';
-import { type Env, type Logger, type Timer, allowManyListeners } from '@distrokv/env';
-import { type Store } from '@distrokv/mvcc';
+import { type Timer, allowManyListeners } from '@distrokv/env';
 import type { Entry } from '@distrokv/raft';
-import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import { Archive, SilentTargetError, callTimeoutMs } from './archive.ts';
 import type { Segment } from './catalog.ts';
-import { StaleDirectoryError, checkDirectory, isUnused } from './check-directory.ts';
 import { RefusedTargetError, checkTarget } from './check-target.ts';
-import { ReplacedError, claimRun, holdsClaim, isClaimGone, removeEarlierClaims, renewClaim } from './run-claims.ts';
+import { ReplacedError, renewClaim } from './run-claims.ts';
 import { type ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { mergeOldest } from './segment-merge.ts';
-import type { BackupSettings } from '../../common/backup-target.ts';
 import { DamageError, messageIn } from '../../common/errors.ts';
-import type { Terms } from '../../common/terms.ts';
 import { pruneReplacedTimelines } from './replaced-timelines.ts';
 import { pruneTimeline, removeUnfinishedBases } from './retention.ts';
 import { ForkDetectedError, LogShipper, type LogShipperOptions } from './log-shipper.ts';
@@ -42,7 +36,7 @@ import { takeBaseBackup } from './take-base-backup.ts';
 import { type TimelineRecord, encodeTimeline, timelineIdOf, timelineOf } from '../../data-dir/timeline-record.ts';
 import { timelineDirectory } from './timelines.ts';
 import type { Position } from './unshipped-writes.ts';
-import { ApplyGate } from './apply-gate.ts';
+import { type Rounds, Run, type RunOptions } from './run.ts';
 
 const TICK_MS = 1000;
 const TICKS_PER_ROUND = 5;
@@ -70,13 +64,7 @@ const FAILURE_MESSAGES = {
 
 type Task = keyof typeof FAILURE_MESSAGES;
 
-export interface ContinuousBackupOptions {
-  readonly env: Env;
-  readonly logger: Logger;
-  readonly settings: BackupSettings;
-  readonly terms?: Terms | undefined;
-  readonly store: Store;
-  readonly log: RaftLog;
+export interface ContinuousBackupOptions extends RunOptions {
   readonly replica: Pick<Replica, 'id' | 'leader' | 'isCurrent' | 'canPropose' | 'linearize' | 'propose' | 'status'>;
   /**
    * The directory for temporary checkpoints, on the same file system as the storage engine. The member removes
@@ -99,13 +87,8 @@ export class ContinuousBackup {
   /** Once this is set, only the work that a restore needs is started. */
   #isStopping = false;
   #isStopped = false;
-  /** Whether this is a sole member that restores itself. It writes nothing to the target until it has begun its run. */
-  readonly #needsRun: boolean;
-  #runName: string | undefined;
-  /** Set once writes wait for the target. */
-  #gate: ApplyGate | undefined;
-  #replaced: ReplacedError | undefined;
-  #isServing = false;
+  /** Defined for a sole member that restores itself. */
+  readonly #run: Run | undefined;
   /** Lifts the rate limit of the running base backup. */
   #hurry: PromiseWithResolvers<void> | undefined;
   #lastRoundAtMs = -Infinity;
@@ -124,92 +107,42 @@ export class ContinuousBackup {
   constructor(options: ContinuousBackupOptions) {
     this.#options = options;
     this.#marks = new TimeMarks(options.env.clock, options.store, options.replica);
-    this.#needsRun = options.settings.restores === true && options.store.members.length === 1;
+    if (options.settings.restores === true && options.store.members.length === 1) this.#run = new Run(options, this.#rounds());
+  }
+
+  #rounds(): Rounds {
+    return {
+      shipper: () => this.#shipper,
+      shipperOptions: () => this.#shipperOptions(),
+      isStopped: () => this.#isStopped,
+      catchUp: async () => {
+        const position = this.#position;
+        await this.#catchUp(position, false);
+        const reason = this.#shortfall(position);
+        return reason === undefined ? undefined : new Error(reason, { cause: this.#failing.get('ship')?.error });
+      },
+      beginTimeline: (record) => this.#beginTimeline(record),
+      abort: (reason) => this.#abort.abort(new DetachedError(reason)),
+      onFailure: (error) => this.#onFailure('ship', error),
+      onLoss: (reason) => {
+        this.losses++;
+        return this.#restart(reason);
+      },
+    };
   }
 
   start(): void {
     this.#timer = this.#options.env.timers.every(TICK_MS, () => this.#tick());
   }
 
-  /**
-   * A sole member that restores itself must await this before it serves anybody. This fences the earlier runs, and uploads all that the
-   * store has. Throws `StaleDirectoryError`, `ReplacedError`, or `RefusedTargetError`, which includes a target that fails.
-   */
+  /** A sole member that restores itself must await this before it serves anybody. See `Run.begin`. */
   async beginRun(): Promise<void> {
-    const { env, logger, settings, store, log, replica, terms } = this.#options;
-    try {
-      await replica.linearize(true);
-      // The processes of a shared store have one log, so they share a run.
-      const continued = settings.isRestored === true || settings.isTakeover === true ? timelineOf(store).run : undefined;
-      const run = (this.#runName = continued ?? (await this.#claimForDirectory()));
-      logger.info('uploading the store before it serves', { to: settings.place.title, run });
-      const position = this.#position;
-      await this.#catchUp(position, false);
-      const shortfall = this.#shortfall(position);
-      if (shortfall !== undefined) throw this.#replaced ?? new Error(shortfall, { cause: this.#failing.get('ship')?.error });
-      await removeEarlierClaims(this.#shipperOptions().archive, run);
-    } catch (cause) {
-      if (cause instanceof RefusedTargetError || cause instanceof StaleDirectoryError || cause instanceof ReplacedError) throw cause;
-      throw new RefusedTargetError(`no write could be kept, because ${settings.place.title} is failing: ${messageIn(terms, cause)}`);
-    }
-    this.#isServing = true;
-    if (settings.waits !== false) this.#gate = new ApplyGate({ env, store, log, replica, upload: (index) => this.#upload(index) });
-  }
-
-  /** Begins a run on a directory that has not just been restored. It needs a new timeline, because a copy may be using the old one. */
-  async #claimForDirectory(): Promise<string> {
-    const { env, store } = this.#options;
-    const options = this.#shipperOptions();
-    // The first check keeps a leftover from stopping the running store. The second sees what that has written meanwhile.
-    const run = await claimRun(env, options.archive, await checkDirectory(options));
-    const timelines = await checkDirectory(options);
-    const record = timelineOf(store);
-    const parent = { id: options.timeline, index: store.state.appliedIndex };
-    if (timelines.some(({ id }) => id === record.id)) await this.#beginTimeline({ origin: 'restart', parent, run });
-    else await this.#beginTimeline({ ...(!isUnused(store) && record.origin === 'first-start' && { parent }), ...record, run });
-    return run;
+    await this.#run?.begin();
   }
 
   /** See `ReplicaOptions.beforeApply`. */
   beforeApply(entries: readonly Entry[]): Promise<void> | undefined {
-    return this.#gate?.beforeApply(entries);
-  }
-
-  /** See `ApplyGateOptions.upload`. */
-  async #upload(index: number): Promise<boolean> {
-    if (this.#shipper?.base === undefined) await this.#catchUp(this.#position, false);
-    const shipper = this.#shipper;
-    try {
-      if (shipper?.base !== undefined) {
-        await shipper.shipAhead(index);
-        await this.#checkFence(shipper.archive);
-        // A round may have found meanwhile that the segment has nothing to follow.
-        return this.#shipper?.base !== undefined;
-      }
-    } catch (error) {
-      if (error instanceof ReplacedError) this.#noteReplaced(error);
-      else this.#onFailure('ship', error);
-    }
-    if (this.#replaced) throw this.#replaced;
-    // The applier is about to be stopped, and the gate must not go on trying.
-    return this.#isStopped ? new Promise<never>(() => {}) : false;
-  }
-
-  /** Throws `ReplacedError`. If the target has been emptied, this detaches, and the next round fills it again. */
-  async #checkFence(archive: Archive): Promise<void> {
-    if (this.#runName === undefined || (await holdsClaim(archive, this.#runName))) return;
-    this.losses++;
-    this.#restart('the claim of this run is missing: the backup target was emptied or is not mounted');
-  }
-
-  /** Ends all calls to the target. The shipper stays, because it knows which writes are missing. */
-  #noteReplaced(error: ReplacedError): void {
-    if (this.#replaced) return;
-    this.#replaced = error;
-    this.#abort.abort(new DetachedError(error.message));
-    // A start that is overtaken rejects instead.
-    const { isTakeover = false, onNotice } = this.#options.settings;
-    if (this.#isServing || isTakeover) onNotice?.({ kind: 'replaced', message: error.message });
+    return this.#run?.beforeApply(entries);
   }
 
   /**
@@ -219,7 +152,7 @@ export class ContinuousBackup {
   async onReady(isEmbedded: boolean): Promise<void> {
     const { replica, settings, onFatal } = this.#options;
     if (replica.isCurrent) await this.#marks.take();
-    const check = settings.isTakeover === true || this.#needsRun ? Promise.resolve() : this.#checkTarget();
+    const check = settings.isTakeover === true || this.#run ? Promise.resolve() : this.#checkTarget();
     const refusal = await this.#within(START_CHECK_MS, check).catch((error: unknown) => error);
     if (refusal instanceof RefusedTargetError) onFatal(refusal);
     else if (isEmbedded && replica.isCurrent && !this.#isStopped) this.#tick();
@@ -261,7 +194,7 @@ export class ContinuousBackup {
     const failure = this.#failing.get('ship') ?? (part === 'base' ? this.#failing.get('base') : undefined);
     if (failure) throw new Error(`the backup is failing: ${messageOf(failure.error)}`, { cause: failure.error });
     this.#leaderState ??= { ticks: 0, completeAtMs: env.clock.monotonicMs() };
-    if (part === 'log' || !this.#running.has('base')) this.#run('ship', () => this.#shipRound());
+    if (part === 'log' || !this.#running.has('base')) this.#startTask('ship', () => this.#shipRound());
     return false;
   }
 
@@ -273,7 +206,7 @@ export class ContinuousBackup {
       await this.#running.get('ship');
       // A stop has a deadline of its own, so it can afford to try again.
       if (this.#isStopped || (this.#failing.get('ship')?.error instanceof SilentTargetError && !this.#isStopping)) return;
-      this.#run('ship', () => this.#shipRound());
+      this.#startTask('ship', () => this.#shipRound());
       await this.#running.get('ship');
       if (isThorough || this.#shipper?.base === undefined) {
         this.#hurry?.resolve();
@@ -292,14 +225,13 @@ export class ContinuousBackup {
 
   /** Returns the reason why a restore may lack a write up to `position`, if there is one. */
   #shortfall(position: Position): string | undefined {
-    if (this.#gate && this.#options.store.members.length === 1 && this.#shipper?.base && this.#shipper.end >= this.#gate.safeIndex)
-      return undefined;
+    if (this.#run?.hasEveryWrite === true) return undefined;
     try {
       if (this.#shipper?.hasWritesUpTo(position) === true) return undefined;
     } catch (error) {
       return messageIn(this.#options.terms, error); // The log cannot be read.
     }
-    if (this.#replaced) return this.#replaced.message;
+    if (this.#run?.replaced) return this.#run.replaced.message;
     const failure = this.#failing.get('ship') ?? this.#failing.get('base');
     return failure ? messageOf(failure.error) : 'the backup is still being written';
   }
@@ -332,11 +264,11 @@ export class ContinuousBackup {
     const report = (error: unknown): void => {
       if (this.#shortfall(position) === undefined) return;
       reason = messageOf(error);
-      const outlook = this.#needsRun ? '' : '; the next leader will ship them';
+      const outlook = this.#run ? '' : '; the next leader will ship them';
       logger.warn(`the last entries of the log are not in the backup${outlook}`, { reason });
       settings.onFailure?.({ message: messageIn(terms, error), error, isAtStop: true });
     };
-    if (this.#replaced && this.#isServing) report(this.#replaced);
+    if (this.#run?.replaced && this.#run.isServing) report(this.#run.replaced);
     else if (withinMs > 0 && position.index > 0) await this.#within(withinMs, this.#shipTail(position, hasFailed)).catch(report);
     this.#leaderState = undefined;
     this.#isStopped = true;
@@ -382,7 +314,7 @@ export class ContinuousBackup {
 
   #tick(): void {
     const { env, replica } = this.#options;
-    if (this.#needsRun && this.#runName === undefined) return;
+    if (this.#run && this.#run.name === undefined) return;
     if (!this.#isMarking && replica.leader !== undefined) {
       this.#isMarking = true;
       // Taking a mark fails without a quorum. That is harmless, because nothing is committed either.
@@ -395,13 +327,13 @@ export class ContinuousBackup {
       return;
     }
     this.#leaderState ??= { ticks: 0, completeAtMs: env.clock.monotonicMs() };
-    if (this.#leaderState.ticks++ % TICKS_PER_ROUND === 0) this.#run('ship', () => this.#scheduledRound());
+    if (this.#leaderState.ticks++ % TICKS_PER_ROUND === 0) this.#startTask('ship', () => this.#scheduledRound());
   }
 
-  #run(task: Task, work: () => Promise<void>): void {
+  #startTask(task: Task, work: () => Promise<void>): void {
     const failedAtMs = task === 'ship' ? undefined : this.#failing.get(task)?.atMs;
     const isResting = this.#options.env.clock.monotonicMs() < (failedAtMs ?? -Infinity) + RETRY_MS;
-    if (this.#isStopped || this.#replaced || this.#running.has(task) || isResting) return;
+    if (this.#isStopped || this.#run?.replaced || this.#running.has(task) || isResting) return;
     const done = work().then(
       () => void this.#failing.delete(task),
       (error: unknown) => this.#onFailure(task, error),
@@ -416,7 +348,7 @@ export class ContinuousBackup {
     const { env, logger, settings, store, terms, onFatal } = this.#options;
     if (error instanceof DetachedError || this.#leaderState === undefined) return;
     if (error instanceof ReplacedError) {
-      this.#noteReplaced(error);
+      this.#run?.noteReplaced(error);
       // A deployment that its host is ending anyway has not failed.
       return this.#isStopping ? undefined : onFatal(error);
     }
@@ -438,8 +370,7 @@ export class ContinuousBackup {
     const shipper = this.#shipper;
     const isRoundDue = this.#options.env.clock.monotonicMs() - this.#lastRoundAtMs >= MAX_IDLE_MS;
     if (shipper === undefined || isRoundDue || this.#failing.size > 0) return this.#shipRound();
-    // A run that only reads would otherwise never learn of its successor.
-    if (this.#runName !== undefined && (await isClaimGone(shipper.archive, this.#runName))) await this.#checkFence(shipper.archive);
+    if (this.#run) await this.#run.lookForSuccessor(shipper.archive);
     const now = await this.#marks.take();
     if (!shipper.hasWritesUpTo(now) || this.#isBaseBackupDue(shipper, now.index) || !(await shipper.renewHead(now)))
       return this.#shipRound();
@@ -451,7 +382,7 @@ export class ContinuousBackup {
     // The periods are counted on the backup clock, so that they also end for a store that only ever runs briefly.
     const periodMs = Math.min(this.#options.settings.everyMs, this.#options.settings.keepMs);
     const isDue = shipper.prunedAtMs < shipper.clockMs - (shipper.clockMs % periodMs);
-    if (isDue && !this.#isStopping) this.#run('prune', () => this.#prune(shipper));
+    if (isDue && !this.#isStopping) this.#startTask('prune', () => this.#prune(shipper));
   }
 
   async #shipRound(): Promise<void> {
@@ -471,11 +402,12 @@ export class ContinuousBackup {
         // Without a base backup, the head stands still and the reported lag grows until a new one is complete.
         shipper.base = undefined;
       }
-      if (this.#isBaseBackupDue(shipper, now.index)) this.#run('base', () => this.#takeBaseBackup(shipper));
+      if (this.#isBaseBackupDue(shipper, now.index)) this.#startTask('base', () => this.#takeBaseBackup(shipper));
       if (damage !== undefined) throw new Error(`${damage}, so a new base backup is being taken`);
       if (await shipper.ship(now)) this.#onComplete(shipper, now);
       // The purge's base backup must end a run of merged segments, so its index has to be known first.
-      if (!this.#isStopping && (shipper.base?.index ?? 0) >= this.#wantedBaseIndex) this.#run('merge', () => this.#merge(shipper, recent));
+      if (!this.#isStopping && (shipper.base?.index ?? 0) >= this.#wantedBaseIndex)
+        this.#startTask('merge', () => this.#merge(shipper, recent));
     } catch (error) {
       if (!(error instanceof ForkDetectedError)) throw error;
       await this.#leaveTimeline(error);
@@ -511,7 +443,7 @@ export class ContinuousBackup {
     // them.
     const { place, keys, restores } = settings;
     const archive = new Archive(place, { env, keys, allowsUnencrypted: true, timeoutMs: callTimeoutMs(place), signal });
-    const run = this.#runName === undefined ? undefined : { name: this.#runName, checkFence: this.#checkFence.bind(this) };
+    const run = this.#run?.name === undefined ? undefined : { name: this.#run.name, checkFence: this.#run.checkFence.bind(this.#run) };
     return { env, archive, timeline: timelineIdOf(store), store, log, marks: this.#marks, restoresItself: restores === true, run };
   }
 
@@ -530,7 +462,7 @@ export class ContinuousBackup {
       return this.#ensureAttached();
     }
     const options = this.#shipperOptions();
-    if (this.#runName !== undefined) await renewClaim(options.archive, this.#runName);
+    if (options.run) await renewClaim(options.archive, options.run.name);
     await this.#checkTarget();
     const shipper = await LogShipper.attach(options);
     signal.throwIfAborted();
@@ -551,7 +483,7 @@ export class ContinuousBackup {
   async #leaveTimeline(fork: ForkDetectedError): Promise<void> {
     const { logger, store, replica } = this.#options;
     this.#detach(fork.message);
-    if (this.#runName !== undefined)
+    if (this.#run)
       throw new RefusedTargetError(`${fork.message}: stop the copy of this store that backs up there, and start this one again`);
     if (!replica.canPropose('timeline'))
       throw new Error(
@@ -603,8 +535,8 @@ export class ContinuousBackup {
       revision: base.revision,
     });
     shipper.prunedAtMs = -Infinity;
-    if (isFirst) this.#run('ship', () => this.#shipRound());
-    else if (!this.#isStopping) this.#run('prune', () => this.#prune(shipper));
+    if (isFirst) this.#startTask('ship', () => this.#shipRound());
+    else if (!this.#isStopping) this.#startTask('prune', () => this.#prune(shipper));
   }
 
   async #prune(shipper: LogShipper): Promise<void> {
@@ -630,7 +562,7 @@ export class ContinuousBackup {
       const mergedIndex = await mergeOldest({ archive, timeline, writer, baseIndex: base?.index, onCorrupt }, pending);
       if (mergedIndex === undefined) return;
       shipper.mergedIndex = mergedIndex;
-    } while (this.#gate && !this.#isStopping && (shipper.base?.index ?? 0) >= this.#wantedBaseIndex);
+    } while (this.#run?.isGated === true && !this.#isStopping && (shipper.base?.index ?? 0) >= this.#wantedBaseIndex);
   }
 }
 

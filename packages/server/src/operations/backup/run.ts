@@ -1,0 +1,171 @@
+// The run of a sole member that restores itself, which lasts from its start until it stops or a later start replaces it.
+//
+// Such a member cannot count on its disk. Before it serves anybody, its run fences the earlier ones (`run-claims.ts`) and has the
+// whole store uploaded. From then on, the run uploads each write that waits at the gate (`apply-gate.ts`), and checks the fence.
+// Base backups, heads and repairs remain the work of the backup's rounds (`continuous-backup.ts`).
+import type { Env, Logger } from '@distrokv/env';
+import type { Store } from '@distrokv/mvcc';
+import type { Entry } from '@distrokv/raft';
+import type { BackupSettings } from '../../common/backup-target.ts';
+import { messageIn } from '../../common/errors.ts';
+import type { Terms } from '../../common/terms.ts';
+import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
+import type { Replica } from '../../consensus/replica/replica.ts';
+import { type TimelineRecord, timelineOf } from '../../data-dir/timeline-record.ts';
+import { ApplyGate } from './apply-gate.ts';
+import type { Archive } from './archive.ts';
+import { StaleDirectoryError, checkDirectory, isUnused } from './check-directory.ts';
+import { RefusedTargetError } from './check-target.ts';
+import type { LogShipper, LogShipperOptions } from './log-shipper.ts';
+import { ReplacedError, claimRun, holdsClaim, isClaimGone, removeEarlierClaims } from './run-claims.ts';
+
+export interface RunOptions {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly settings: BackupSettings;
+  readonly terms?: Terms | undefined;
+  readonly store: Store;
+  readonly log: RaftLog;
+  readonly replica: Pick<Replica, 'linearize' | 'status'>;
+}
+
+/** What a run needs from the backup's rounds. */
+export interface Rounds {
+  /** Undefined until a round has read the state of the target. */
+  shipper(): LogShipper | undefined;
+  shipperOptions(): LogShipperOptions;
+  isStopped(): boolean;
+  /** Runs rounds until the target has every applied write. Resolves to the reason why it has not, if they fail. */
+  catchUp(): Promise<Error | undefined>;
+  beginTimeline(record: TimelineRecord): Promise<void>;
+  /** Ends all calls to the target. */
+  abort(reason: string): void;
+  onFailure(error: unknown): void;
+  /** Fails the caller, and makes the next round fill the target again. */
+  onLoss(reason: string): never;
+}
+
+export class Run {
+  readonly #options: RunOptions;
+  readonly #rounds: Rounds;
+  #name: string | undefined;
+  /** Set once writes wait for the target. */
+  #gate: ApplyGate | undefined;
+  #replaced: ReplacedError | undefined;
+  #isServing = false;
+
+  constructor(options: RunOptions, rounds: Rounds) {
+    this.#options = options;
+    this.#rounds = rounds;
+  }
+
+  /** Undefined until the run has its claim. No round may write to the target before that. */
+  get name(): string | undefined {
+    return this.#name;
+  }
+
+  /** Set once the run has learned of a successor. */
+  get replaced(): ReplacedError | undefined {
+    return this.#replaced;
+  }
+
+  get isServing(): boolean {
+    return this.#isServing;
+  }
+
+  /** Whether the gate vouches that a restore has every applied write, even if the head does not say so yet. */
+  get hasEveryWrite(): boolean {
+    const shipper = this.#rounds.shipper();
+    if (this.#gate === undefined || this.#options.store.members.length > 1) return false;
+    return shipper?.base !== undefined && shipper.end >= this.#gate.safeIndex;
+  }
+
+  /** Whether each upload of a write makes a segment of its own. */
+  get isGated(): boolean {
+    return this.#gate !== undefined;
+  }
+
+  /**
+   * Fences the earlier runs, and uploads all that the store has. Throws `StaleDirectoryError`, `ReplacedError`, or
+   * `RefusedTargetError`, which includes a target that fails.
+   */
+  async begin(): Promise<void> {
+    const { env, logger, settings, store, log, replica, terms } = this.#options;
+    try {
+      await replica.linearize(true);
+      // The processes of a shared store have one log, so they share a run.
+      const continued = settings.isRestored === true || settings.isTakeover === true ? timelineOf(store).run : undefined;
+      const run = (this.#name = continued ?? (await this.#claimForDirectory()));
+      logger.info('uploading the store before it serves', { to: settings.place.title, run });
+      const shortfall = await this.#rounds.catchUp();
+      if (shortfall !== undefined) throw this.#replaced ?? shortfall;
+      await removeEarlierClaims(this.#rounds.shipperOptions().archive, run);
+    } catch (cause) {
+      if (cause instanceof RefusedTargetError || cause instanceof StaleDirectoryError || cause instanceof ReplacedError) throw cause;
+      throw new RefusedTargetError(`no write could be kept, because ${settings.place.title} is failing: ${messageIn(terms, cause)}`);
+    }
+    this.#isServing = true;
+    if (settings.waits !== false) this.#gate = new ApplyGate({ env, store, log, replica, upload: (index) => this.#upload(index) });
+  }
+
+  /** Claims for a directory that has not just been restored. It needs a new timeline, because a copy may be using the old one. */
+  async #claimForDirectory(): Promise<string> {
+    const { env, store } = this.#options;
+    const options = this.#rounds.shipperOptions();
+    // The first check keeps a leftover from stopping the running store. The second sees what that has written meanwhile.
+    const run = await claimRun(env, options.archive, await checkDirectory(options));
+    const timelines = await checkDirectory(options);
+    const record = timelineOf(store);
+    const parent = { id: options.timeline, index: store.state.appliedIndex };
+    if (timelines.some(({ id }) => id === record.id)) await this.#rounds.beginTimeline({ origin: 'restart', parent, run });
+    else await this.#rounds.beginTimeline({ ...(!isUnused(store) && record.origin === 'first-start' && { parent }), ...record, run });
+    return run;
+  }
+
+  /** See `ReplicaOptions.beforeApply`. */
+  beforeApply(entries: readonly Entry[]): Promise<void> | undefined {
+    return this.#gate?.beforeApply(entries);
+  }
+
+  /** See `ApplyGateOptions.upload`. */
+  async #upload(index: number): Promise<boolean> {
+    const rounds = this.#rounds;
+    if (rounds.shipper()?.base === undefined) await rounds.catchUp();
+    const shipper = rounds.shipper();
+    try {
+      if (shipper?.base !== undefined) {
+        await shipper.shipAhead(index);
+        await this.checkFence(shipper.archive);
+        // A round may have found meanwhile that the segment has nothing to follow.
+        return rounds.shipper()?.base !== undefined;
+      }
+    } catch (error) {
+      if (error instanceof ReplacedError) this.noteReplaced(error);
+      else rounds.onFailure(error);
+    }
+    if (this.#replaced) throw this.#replaced;
+    // The applier is about to be stopped, and the gate must not go on trying.
+    return rounds.isStopped() ? new Promise<never>(() => {}) : false;
+  }
+
+  /** Throws `ReplacedError`. It also throws if the target has been emptied, and the next round then fills it again. */
+  async checkFence(archive: Archive): Promise<void> {
+    if (this.#name === undefined || (await holdsClaim(archive, this.#name))) return;
+    this.#rounds.onLoss('the claim of this run is missing: the backup target was emptied or is not mounted');
+  }
+
+  /** A cheaper `checkFence`, which proves nothing. A run that only reads would otherwise never learn of its successor. */
+  async lookForSuccessor(archive: Archive): Promise<void> {
+    if (this.#name !== undefined && (await isClaimGone(archive, this.#name))) await this.checkFence(archive);
+  }
+
+  /** Ends all calls to the target. The shipper stays, because it knows which writes are missing. */
+  noteReplaced(error: ReplacedError): void {
+    if (this.#replaced) return;
+    this.#replaced = error;
+    this.#rounds.abort(error.message);
+    // A start that is overtaken rejects instead.
+    const { isTakeover = false, onNotice } = this.#options.settings;
+    if (this.#isServing || isTakeover) onNotice?.({ kind: 'replaced', message: error.message });
+  }
+}
