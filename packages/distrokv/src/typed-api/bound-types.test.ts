@@ -167,6 +167,25 @@ test('a lookup refuses a date for keys that are its text, also from the memory o
   await assert.rejects(days.by.day.count({ key: new Date(0) }), WRONG_TYPE);
 });
 
+test('a sentinel that no record has counts as none, and a range of numbers beside a date is cleared twice', async (t) => {
+  const { kv } = await setUp(t);
+  const indexOf = async (name: string, stored: string): Promise<Index<string, string, string | number>> => {
+    const table = indexed(kv.space(`${name}/`, text), { version: 1, indexes: { at: { key: (value): string | number => value } } });
+    await table.migrate();
+    await table.set('a', stored);
+    return table.by.at;
+  };
+  assert.equal(await (await indexOf('due', '2027-01-01')).count({ key: Infinity }), 0);
+  const parents = await indexOf('parent', '42');
+  assert.equal(await parents.count({ key: 0 }), 0);
+  await assert.rejects(parents.count({ key: 42 }), WRONG_TYPE);
+  await assert.rejects((await indexOf('zero', '0')).count({ key: 0 }), WRONG_TYPE);
+
+  const space = kv.space('s/', text, tuple<Key>());
+  await space.setMany([[['ada', '2027-01'], ''], [['ada', 1], '']]); // prettier-ignore
+  for (const cleared of [1, 0]) assert.equal(await space.clear({ gte: ['ada', 0], lt: ['ada', 9] }), cleared);
+});
+
 test('a watch of an empty space refuses its bound at the first event of another type', async (t) => {
   const space = (await setUp(t)).kv.space('s/', text, tuple<Key>());
   await using watch = space.watch({ lt: [5] });

@@ -10,6 +10,7 @@
 import { type TupleType, TUPLE_TYPES, concatBytes, fromUtf8, tupleTypeOf, tupleTypesIn, utf8, writeTuple } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import type { TuplePart } from '../codecs/tuple.ts';
+import { dateAt } from '../date.ts';
 import { KvError } from '../errors.ts';
 import { type Range, ZERO, narrow, prefixRange } from '../key-range.ts';
 import type { Session } from '../session.ts';
@@ -104,7 +105,9 @@ export class BoundTypes {
         const stored = tupleTypesIn(key, head.length)[0]?.name ?? 'another type';
         throw new TypeError(`${this.#keys.label()}: ${where} is ${type.name}, but ${which} have ${stored} there; ${remedy}`);
       };
-      const respelled = own === undefined ? await firstRespelled(first, head, part) : undefined;
+      const isPlaceholder = isExact(name) && isSentinel(part);
+      const respelled =
+        own !== undefined ? undefined : await (isPlaceholder ? firstEqual(first, head, part) : firstRespelled(first, head, part, range));
       if (respelled !== undefined) refuse(respelled, 'the keys', SAME_TYPE);
       if (range === undefined || isExact(name)) return;
       for (const others of [withCodes(head, FIRST_CODE, type.firstCode), withCodes(head, type.endCode, END_CODE)]) {
@@ -134,6 +137,14 @@ const END_CODE = TUPLE_TYPES.boolean.endCode;
 const NUMBERS = [TUPLE_TYPES.string, TUPLE_TYPES.bigint, TUPLE_TYPES.number];
 const BOOLEANS = [TUPLE_TYPES.string, TUPLE_TYPES.boolean];
 const NUMBER_OR_ISO_DATE = /^(-?\d+(\.\d+)?$|\d{4}-\d\d(-\d\d|$))/;
+const ISO_DATE = /^\d{4}-\d\d/;
+/** A smaller number of milliseconds is a time within days of 1970. */
+const MIN_TIME = 1e9;
+
+const mayBeTime = (part: TuplePart): boolean => Number.isFinite(Number(part)) && Math.abs(Number(part)) >= MIN_TIME;
+
+/** Such a number commonly stands for a missing value among keys of any type, as in `parent ?? 0`. */
+const isSentinel = (part: TuplePart): boolean => part === 0 || part === -1 || part === Infinity || part === -Infinity;
 
 /** Returns the types in which a value like this is commonly written, if there are several. A date is a number. */
 function spellingsOf(part: TuplePart): readonly TupleType[] | undefined {
@@ -142,11 +153,25 @@ function spellingsOf(part: TuplePart): readonly TupleType[] | undefined {
   return typeof part !== 'string' || NUMBER_OR_ISO_DATE.test(part) ? NUMBERS : undefined;
 }
 
+/** Returns a key that has this very number after `head`, but in another type. */
+async function firstEqual(
+  first: (range: Range | undefined) => Promise<Uint8Array | undefined>,
+  head: Uint8Array,
+  part: TuplePart,
+): Promise<Uint8Array | undefined> {
+  const number = Number(part);
+  if (!Number.isFinite(number)) return undefined;
+  const spellings = [String(number), BigInt(number), dateAt(number).toISOString()];
+  const keys = await Promise.all(spellings.map((each) => first(prefixRange(concatBytes([head, Uint8Array.from(writeTuple([each]))])))));
+  return keys.find((key) => key !== undefined);
+}
+
 /** Returns a key that has a value like `part` after `head`, but in another type. One key of each type stands for all. */
 async function firstRespelled(
   first: (range: Range | undefined) => Promise<Uint8Array | undefined>,
   head: Uint8Array,
   part: TuplePart,
+  range: Range | undefined,
 ): Promise<Uint8Array | undefined> {
   const spellings = spellingsOf(part);
   for (const type of spellings ?? []) {
@@ -156,7 +181,10 @@ async function firstRespelled(
     // A placeholder such as '' or '-' sorts before the digits.
     const key = await first(isText ? narrow(all, concatBytes([head, Uint8Array.of(type.firstCode), utf8('0')])) : all);
     if (key === undefined) continue;
-    if (!isText || spellingsOf(fromUtf8(key.subarray(head.length + 1, key.indexOf(0, head.length)))) === spellings) return key;
+    if (!isText) return key;
+    const text = fromUtf8(key.subarray(head.length + 1, key.indexOf(0, head.length)));
+    // Small numbers may sit beside dates on purpose, but not in a range whose ends are in the wrong order.
+    if (spellingsOf(text) === spellings && (!ISO_DATE.test(text) || mayBeTime(part) || range === undefined)) return key;
   }
   return undefined;
 }
