@@ -60,6 +60,24 @@ async function checkReadOnly(kv: Store): Promise<void> {
 
 test('a remote transaction with an unawaited read rejects', async (t) => checkEachRead((await setUp(t)).kv));
 
+test('a function that gives up on a read returns at once, and a write that follows the read throws', async (t) => {
+  let gate = Promise.resolve();
+  const { kv } = await setUp(t, async (_path, send) => {
+    await gate;
+    return send();
+  });
+  const { promise, resolve } = Promise.withResolvers<void>();
+  gate = promise;
+  let rest: Promise<unknown> = promise;
+  const result = await kv.transaction((tx) => {
+    rest = tx.get('a').then(() => tx.set('late', 'a'));
+    return Promise.race([rest, Promise.resolve('fallback')]);
+  });
+  assert.equal(result, 'fallback');
+  resolve();
+  await assert.rejects(rest, { name: 'TypeError', message: /has ended/ });
+});
+
 test('an embedded transaction with an unawaited read rejects', async () => {
   await using kv = await memoryStore({ runsTwice: false });
   await checkEachRead(kv);

@@ -24,6 +24,14 @@ async function afterUpdate<T>(kv: Store, codec: Codec<T>, stored: unknown, chang
   return raw.get('a');
 }
 
+/** Like `afterUpdate`, with a call that has handed out no objects. */
+async function afterSet<T>(kv: Store, codec: Codec<T>, stored: unknown, changed: T): Promise<unknown> {
+  const raw = kv.space('records/', json());
+  await raw.set('a', stored);
+  await kv.space('records/', codec).set('a', changed, { ifRevision: (await raw.entry('a')).revision });
+  return raw.get('a');
+}
+
 test('every call that changes a record keeps them, with each codec and library, and none stores those of its argument', async () => {
   await using kv = await memoryStore();
   const codecs: readonly (readonly [unknown, Codec<unknown>])[] = [
@@ -73,7 +81,7 @@ test('they follow an unchanged item of a list, and a change that leaves their it
   const gift = { ...b, gift: true };
   const cases: readonly (readonly [stored: Items, changed: Items, wanted?: Items])[] = [
     [[a, gift], [c, a, b], [c, a, gift]],
-    [[a, gift], [b, a], [gift, a]],
+    [[a, gift], [b, a]],
     [[a, gift], [b], [gift]],
     [[a, gift], [a], [a]],
     [[a, gift], [c, b], [c, gift]],
@@ -84,7 +92,7 @@ test('they follow an unchanged item of a list, and a change that leaves their it
     [[gift, b], [b]],
   ]; // prettier-ignore
   for (const [stored, changed, wanted] of cases) {
-    const updating = afterUpdate(kv, codec, stored, () => changed);
+    const updating = afterSet(kv, codec, stored, changed);
     if (wanted !== undefined) assert.deepEqual(await updating, wanted);
     else await assert.rejects(updating, { code: 'refused', message: /"records\/a" has the field "\d\.gift"/ });
   }
@@ -131,7 +139,7 @@ test('a transaction drops them if it deletes the record first, and rejects a wri
   await writeBack((account) => Object.assign(account, { logins: 1 }));
   assert.equal(await kv.get('accounts/ada'), '{"email":"a","logins":1,"password":"secret"}');
   await kv.set('accounts/ada', '{"email":"a","logins":1,"password":"secret","plan":1}', { ttl: 'keep' });
-  await writeBack((account) => Object.assign(account, { password: undefined }));
+  for (let run = 0; run < 2; run++) await writeBack((account) => Object.assign(account, { password: undefined }));
   assert.equal(await kv.get('accounts/ada'), '{"email":"a","logins":1,"plan":1}');
   await writeBack(Object, true);
   assert.equal(await kv.get('accounts/ada'), '{"email":"a","logins":1}');
@@ -201,10 +209,113 @@ test('they follow an object that has certainly moved, and a change that may have
     'a new item with an equal part': [{ todo: [{ ...one, part: partX }] }, { todo: [{ ...two, part }] }],
   }; // prettier-ignore
   for (const [name, [stored, changed, wanted]] of Object.entries(cases)) {
-    const updating = afterUpdate(kv, codec, stored, () => changed);
+    const updating = afterSet(kv, codec, stored, changed);
     if (wanted !== undefined) assert.deepEqual(await updating, wanted, name);
     else await assert.rejects(updating, { code: 'refused', message: /has the field "[\w.]+\.x"/ }, name);
   }
+});
+
+test('an object that is passed back keeps its own, edited or moved, and a copy that may be an edit rejects', async (t) => {
+  const { kv } = await setUp(t);
+  const Seat = z.object({ taken: z.boolean() });
+  const Hall = z.object({ seats: z.array(Seat) });
+  type Hall = z.infer<typeof Hall>;
+  const definition = { version: 1, indexes: { size: { key: ({ seats }: Hall) => seats.length } } };
+  const halls = indexed(kv.space('halls/', strict(Hall)), definition);
+  await halls.migrate();
+  const raw = indexed(kv.space('halls/', json<Hall>()), definition);
+  type Change = (hall: Hall) => Hall;
+  const calls: readonly ((change: Change) => Promise<unknown>)[] = [
+    (change) => halls.update('a', (hall) => change(hall as Hall)),
+    (change) => halls.transaction(async (tx) => tx.set('a', change((await tx.get('a')) as Hall))),
+    (change) => halls.transaction(async (tx) => (await tx.by.size.list()).forEach(([key, hall]) => tx.set(key, change(hall)))),
+    (change) =>
+      halls.transaction(async (tx) => {
+        const hall = { ...((await tx.get('a')) as Hall) };
+        tx.set('a', hall);
+        tx.set('a', change(hall));
+      }),
+  ];
+  const flip = (seat: Hall['seats'][number]) => Object.assign(seat, { taken: !seat.taken });
+  const flipCopy = (seat: Hall['seats'][number]) => flip({ ...seat });
+  const seat = (taken: boolean, price: number) => ({ taken, price });
+  const cases: readonly (readonly [(seats: Hall['seats']) => Hall['seats'], wanted?: unknown])[] = [
+    [(seats) => seats.map(flip), [seat(false, 10), seat(true, 99)]],
+    [(seats) => seats.toReversed(), [seat(false, 99), seat(true, 10)]],
+    [(seats) => seats.map(flip).toReversed(), [seat(true, 99), seat(false, 10)]],
+    [(seats) => [{ taken: true }, ...seats], [{ taken: true }, seat(true, 10), seat(false, 99)]],
+    [(seats) => structuredClone(seats), [seat(true, 10), seat(false, 99)]],
+    [(seats) => seats.map(flipCopy)],
+    [(seats) => [...seats.map(flipCopy), { taken: false }]],
+  ]; // prettier-ignore
+  for (const call of calls)
+    for (const [change, wanted] of cases) {
+      await raw.set('a', { seats: [seat(true, 10), seat(false, 99)] });
+      const changing = call(({ seats }) => ({ seats: change(seats) }));
+      if (wanted === undefined) await assert.rejects(changing, { code: 'refused' }, String(change));
+      else assert.deepEqual(await changing.then(() => raw.get('a')), { seats: wanted }, String(change));
+    }
+});
+
+test('a change rejects if it moves an object and leaves an edited copy under its key', async (t) => {
+  const Page = z.object({ title: z.string(), text: z.string() });
+  const codec = strict(z.object({ page: Page, history: z.array(Page) }));
+  const stored = { page: { title: 'a', text: 'a', x: 1 }, history: [] };
+  const revising = afterUpdate((await setUp(t)).kv, codec, stored, ({ page }) => ({ page: { ...page, text: 'b' }, history: [page] }));
+  await assert.rejects(revising, { code: 'refused' });
+});
+
+test('ordinary edits under keys are not refused', async (t) => {
+  const { kv } = await setUp(t);
+  const scores = strict(z.record(z.string(), z.object({ n: z.int() })));
+  const stored = { ada: { n: 1, x: 1 }, bob: { n: 2, x: 2 } };
+  const raised = await afterUpdate(kv, scores, stored, (old) => {
+    for (const score of Object.values(old)) score.n++;
+    return old;
+  });
+  assert.deepEqual(raised, { ada: { n: 2, x: 1 }, bob: { n: 3, x: 2 } });
+  assert.deepEqual(await afterUpdate(kv, scores, stored, ({ bob }) => ({ bob: bob as { n: number }, eve: { n: 9 } })), {
+    bob: stored.bob,
+    eve: { n: 9 },
+  });
+
+  let count = 0;
+  const codec = strict(z.object({ n: z.int(), items: z.array(z.object({ id: z.int().default(() => ++count) })) }));
+  assert.deepEqual(await afterUpdate(kv, codec, { n: 1, items: [{ x: 1 }] }, (old) => ({ ...old, n: 2 })), {
+    n: 2,
+    items: [{ id: 1, x: 1 }],
+  });
+});
+
+test('they follow the items that a schema sorts, or the change rejects', async (t) => {
+  const { kv } = await setUp(t);
+  const Item = z.object({ id: z.string().toLowerCase() });
+  const codec = strict(z.array(Item).transform((items) => items.toSorted((x, y) => x.id.localeCompare(y.id))));
+  const [b, c] = [{ id: 'b', x: 1 }, { id: 'c', x: 2 }]; // prettier-ignore
+  assert.deepEqual(await afterUpdate(kv, codec, [c, b], (old) => old), [b, c]);
+  assert.deepEqual(await afterUpdate(kv, codec, [b, c], (old) => [...old, { id: 'a' }]), [{ id: 'a' }, b, c]);
+  const swapCopies = (old: { id: string }[]) => old.map(({ id }) => ({ id: id === 'b' ? 'c' : 'b' }));
+  await assert.rejects(afterUpdate(kv, codec, [b, c], swapCopies), { code: 'refused' });
+  await assert.rejects(
+    afterUpdate(
+      kv,
+      codec,
+      [
+        { ...c, id: 'C' },
+        { ...b, id: 'B' },
+      ],
+      (old) => old,
+    ),
+    { code: 'refused' },
+  );
+});
+
+test('they go with a parent that is removed, although a default takes its place', async (t) => {
+  const { kv } = await setUp(t);
+  const codec = strict(z.object({ p: z.object({ e: z.string() }).default({ e: 'a' }) })) as Codec<object>;
+  for (const changed of [{ p: undefined }, {}])
+    assert.deepEqual(await afterUpdate(kv, codec, { p: { e: 'a', pw: 'S' } }, () => changed), { p: { e: 'a' } });
+  assert.deepEqual(await afterSet(kv, codec, { p: { e: 'a', pw: 'S' } }, { p: undefined }), { p: { e: 'a' } });
 });
 
 test('one is kept although the schema renames a field of the same name elsewhere', async (t) => {

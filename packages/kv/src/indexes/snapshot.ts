@@ -23,8 +23,8 @@ export interface IndexQuery extends Call {
   readonly at: number | undefined;
 }
 
-export interface IndexSnapshot<V, K> {
-  readonly items: [K, V][];
+export interface IndexSnapshot<V> {
+  readonly rows: readonly Row<V>[];
   readonly revision: number;
   /** The stored records that it has found. */
   readonly pairs: readonly mvccpb.KeyValue[];
@@ -35,7 +35,7 @@ export interface IndexSnapshot<V, K> {
 
 interface Row<V> {
   readonly entry: Uint8Array;
-  readonly record: Pick<Stored, 'key' | 'modRevision'>;
+  readonly record: Pick<Stored, 'key' | 'value' | 'modRevision'>;
   readonly value: V;
   readonly isBuffered: boolean;
 }
@@ -46,7 +46,7 @@ export async function readSnapshot<V, K>(
   index: DeclaredIndex<V>,
   { range, limit, reverse, at, signal }: IndexQuery,
   buffered: readonly BufferedRecord[],
-): Promise<IndexSnapshot<V, K>> {
+): Promise<IndexSnapshot<V>> {
   const reader = new RecordReader(table, index, { at, signal });
   const replaced = new Set(buffered.map(({ key }) => mapKeyOf(table.idOf(key))));
   const stored: (Row<V> & { readonly record: mvccpb.KeyValue })[] = [];
@@ -73,7 +73,7 @@ export async function readSnapshot<V, K>(
   const seen = last && (reverse ? narrow(range, last) : narrow(range, undefined, successor(last)));
   const recordsRead = rows.filter(({ isBuffered }) => !isBuffered).map(({ record }) => unchanged(record.key, record.modRevision));
   return {
-    items: rows.map(({ record, value }) => [table.decodeKey(record), value]),
+    rows,
     revision,
     pairs: stored.map(({ record }) => record),
     keysRead: [reader.condition, ...recordsRead],

@@ -4,7 +4,7 @@ import { MAX_INDEXED_PREFIX, isGuardable } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { singleKeyRange } from '../key-range.ts';
 import { findDifference } from '../codecs/strict/plain-data.ts';
-import { checkRewriteNamesFields } from '../codecs/unknown-fields/index.ts';
+import { checkRewriteNamesFields, receive } from '../codecs/unknown-fields/index.ts';
 import { checkOptions } from '../options.ts';
 import { type Condition, type Write, commit, unchanged } from '../spaces/commit.ts';
 import { Namespace } from '../spaces/namespace.ts';
@@ -113,10 +113,12 @@ export class Table<V, K> extends Namespace<V, K> {
   /** Returns a stored value in the shape of this version. */
   rewritten(pair: Omit<Stored, 'lease'>): Uint8Array {
     if (this.rewrite === undefined) return pair.value;
-    const result = this.rewrite(this.decodeValue(pair));
+    const old = this.decodeValue(pair);
+    const received = receive(this.values, pair.value, old);
+    const result = this.rewrite(old);
     checkUpdateResult(result, 'rewrite');
     const encoded = this.encodeValue(result);
-    checkRewriteNamesFields(this.values, pair, { given: result, encoded });
+    if (received !== undefined) checkRewriteNamesFields(this.values, pair, { given: result, encoded, received });
     return encoded;
   }
 

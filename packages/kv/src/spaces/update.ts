@@ -3,7 +3,7 @@
 import { mvccpb } from '@distrokv/proto';
 import type { Guard } from '../call.ts';
 import { isNormalizing } from '../codecs/codec.ts';
-import { keepUnknownFields, mayHaveUnknownFields } from '../codecs/unknown-fields/index.ts';
+import { keepUnknownFields, receive } from '../codecs/unknown-fields/index.ts';
 import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
@@ -40,13 +40,13 @@ export function updateOf<V, K>(ns: Namespace<V, K>, key: K, change: (old: V | un
   const { ttl } = checkOptions('update', options, UPDATE_OPTIONS);
   const run: Update['change'] = (old) => {
     const decoded = old && ns.decodeValue(old);
-    const mayKeep = old !== undefined && mayHaveUnknownFields(ns.values, old.value, decoded);
+    const received = old && receive(ns.values, old.value, decoded);
     const value = change(decoded);
     checkUpdateResult(value, 'update');
     const encoded = ns.encodeValue(value);
     return {
       value: isNormalizing(ns.values) ? ns.values.decode(encoded) : value,
-      encoded: mayKeep ? keepUnknownFields(ns.values, old, { given: value, encoded }) : encoded,
+      encoded: received === undefined ? encoded : keepUnknownFields(ns.values, old, { given: value, encoded, received }),
     };
   };
   return {

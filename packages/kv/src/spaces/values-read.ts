@@ -1,16 +1,26 @@
 // The records that a transaction has read through a schema. Writing one back keeps the fields that the schema does not know.
 import { equalBytes, quote } from '@distrokv/base';
-import { keepUnknownFields } from '../codecs/unknown-fields/index.ts';
+import { Given } from '../codecs/unknown-fields/given.ts';
+import { type Received, keepUnknownFields, receive, receiveEncoded } from '../codecs/unknown-fields/index.ts';
 import { mapKeyOf } from '../key-range.ts';
 import type { Put } from './commit.ts';
 import type { Namespace } from './namespace.ts';
 
-export class ValuesRead {
-  /** By `mapKeyOf` of the key: its bytes, and what the function has received for them. */
-  readonly #records = new Map<string, { readonly bytes: Uint8Array; readonly received: unknown }>();
+interface Read {
+  readonly bytes: Uint8Array;
+  readonly codec: object;
+  /** Undefined if that codec knows all fields. */
+  readonly received: Received | undefined;
+  /** The value that the function has got. */
+  readonly decoded?: unknown;
+}
 
-  note(key: Uint8Array, bytes: Uint8Array, received?: unknown): void {
-    this.#records.set(mapKeyOf(key), { bytes, received });
+export class ValuesRead {
+  /** By `mapKeyOf` of the key. */
+  readonly #records = new Map<string, Read>();
+
+  note<V, K>({ values: codec }: Namespace<V, K>, key: Uint8Array, bytes: Uint8Array, decoded: V): void {
+    this.#records.set(mapKeyOf(key), { bytes, codec, received: receive(codec, bytes, decoded), decoded });
   }
 
   /** After a deletion, a write creates the record anew. */
@@ -24,16 +34,19 @@ export class ValuesRead {
     const record = this.#records.get(mapKeyOf(key));
     if (record === undefined) return put;
     const stored = { key, value: record.bytes };
-    const value = keepUnknownFields(ns.values, stored, { given, encoded: put.value });
+    const codec = ns.values;
+    const change = { given, encoded: put.value, received: record.codec === codec ? record.received : undefined };
+    const value = record.codec === codec && record.received === undefined ? put.value : keepUnknownFields(codec, stored, change);
 
     // Such a write has no purpose but to remove those fields, which may be secret, and it must not seem to have done so.
-    const isWrittenBack = value !== put.value && given === record.received && put.expiry === 'keep';
+    const isWrittenBack = value !== put.value && given === record.decoded && put.expiry === 'keep' && !Given.hasUndefined(given);
     if (isWrittenBack && equalBytes(value, unchanged(ns, stored)))
       throw new TypeError(
         `set: writing ${quote(key)} back unchanged would keep the fields that its schema does not know; ` +
           'set a field to undefined to remove it, call tx.delete(key) before tx.set to replace the record, or leave out the write',
       );
-    this.note(key, value);
+    const received = value === put.value ? undefined : receiveEncoded(codec, put.value, given);
+    this.#records.set(mapKeyOf(key), { bytes: value, codec, received });
     return { ...put, value };
   }
 }
@@ -41,5 +54,5 @@ export class ValuesRead {
 /** Returns what is stored if a record is written back as it was read. */
 function unchanged<V, K>(ns: Namespace<V, K>, stored: Pick<Put, 'key' | 'value'>): Uint8Array {
   const given = ns.decodeValue({ ...stored, modRevision: 0 });
-  return keepUnknownFields(ns.values, stored, { given, encoded: ns.encodeValue(given) });
+  return keepUnknownFields(ns.values, stored, { given, encoded: ns.encodeValue(given), received: receive(ns.values, stored.value, given) });
 }

@@ -1,6 +1,7 @@
-// What the caller's value says beyond its encoding: which fields it sets to `undefined`, and which objects it has in two places.
+// What the caller's value says beyond its encoding: which object is which, and which fields it sets to `undefined`.
 import { isRecord } from '../fields.ts';
-import { type Fields, entriesOf, isObject, itemsOf, partOf } from './parts.ts';
+import { positionsIn } from './items.ts';
+import { type Fields, entriesOf, isObject, itemsOf, partOf, recordsIn } from './parts.ts';
 
 export class Given {
   /** The caller's object for each object of the encoded data. */
@@ -10,14 +11,36 @@ export class Given {
   /** The names that are `undefined` in objects which the codec stores in another place, or in another form. */
   readonly #strays = new Set<string>();
 
+  /** The objects of the data where the caller's value has nothing, such as defaults, and whether it says `undefined` there. */
+  readonly #filledIn = new Map<Fields, boolean>();
+  /** The items that the schema may have moved. */
+  readonly #displaced = new Set<unknown>();
+
   constructor(value: unknown, data: unknown) {
     this.#visit(value, data);
   }
 
-  /** Returns whether the caller has removed a field from this object of the data. */
+  get sources(): ReadonlyMap<Fields, object> {
+    return this.#sources;
+  }
+
+  /** Returns whether a value sets any field to `undefined`. */
+  static hasUndefined(value: unknown): boolean {
+    return new Given(value, undefined).#strays.size > 0;
+  }
+
+  /** Returns whether the caller has set a field of this object of the data to `undefined`, or a parent of that field. */
   removes(object: Fields, name: string): boolean {
     const source = this.#sources.get(object);
-    return source !== undefined && Object.hasOwn(source, name) && Reflect.get(source, name) === undefined;
+    return source === undefined ? this.#filledIn.get(object) === true : isSetToUndefined(source, name);
+  }
+
+  lacks(object: Fields): boolean {
+    return this.#filledIn.has(object);
+  }
+
+  isDisplaced(item: unknown): boolean {
+    return this.#displaced.has(item);
   }
 
   /** Returns whether the caller may have meant to. */
@@ -40,12 +63,23 @@ export class Given {
     this.#visited.add(value);
     if (isRecord(data)) this.#sources.set(data, value);
 
-    const dataItems = itemsOf(data);
     const items = itemsOf(value);
-    if (items !== undefined) return items.forEach((item, i) => this.#visit(item, dataItems?.[i]));
+    if (items !== undefined) return this.#visitItems(items, itemsOf(data) ?? []);
     for (const [key, part] of value instanceof Map ? entriesOf(value) : Object.entries(value)) {
       if (part === undefined && !isRecord(data)) this.#strays.add(String(key));
       this.#visit(part, partOf(data, key));
     }
+    for (const [key, part] of entriesOf(data))
+      if (partOf(value, key) === undefined)
+        for (const object of recordsIn(part)) this.#filledIn.set(object, isSetToUndefined(value, String(key)));
+  }
+
+  #visitItems(items: readonly unknown[], dataItems: readonly unknown[]): void {
+    for (const [i, at] of positionsIn(dataItems, items).entries()) {
+      if (at !== i) this.#displaced.add(dataItems[i]);
+      this.#visit(items[i], at === undefined ? undefined : dataItems[at]);
+    }
   }
 }
+
+const isSetToUndefined = (object: object, name: string): boolean => Object.hasOwn(object, name) && Reflect.get(object, name) === undefined;

@@ -14,7 +14,7 @@ import { equalBytes, quote } from '@distrokv/base';
 import { KvError } from '../../errors.ts';
 import { nameOf } from '../fields.ts';
 import { Given } from './given.ts';
-import { type Fields, partOf, setField } from './parts.ts';
+import { type Fields, partOf, recordsIn, setField } from './parts.ts';
 import { type Field, type Stripping, compareWithOutput, conversionsAmong, ignoredAmong, resave, toggleField } from './probes.ts';
 import { findSuccessors } from './successors.ts';
 
@@ -28,6 +28,15 @@ type Pair = { readonly key: Uint8Array; readonly value: Uint8Array };
 export interface Change {
   readonly given: unknown;
   readonly encoded: Uint8Array;
+  /** Absent if the caller has read the record in another call. */
+  readonly received?: Received | undefined;
+}
+
+/** A value as it was handed to the caller, who may modify it. */
+export interface Received {
+  readonly seen: unknown;
+  /** For each of the caller's objects, its part of `seen`. */
+  readonly parts: ReadonlyMap<object, Fields>;
 }
 
 /** A fault of a `rewrite`, rather than of one record. */
@@ -43,14 +52,23 @@ export function isStripping(codec: Encoding): boolean {
   return strippingOf(codec) !== undefined;
 }
 
-/** Rules out unknown fields without applying the schema again. `decoded` must not have been modified since it was read from `bytes`. */
-export function mayHaveUnknownFields(codec: Encoding, bytes: Uint8Array, decoded: unknown): boolean {
+/** Call this before the caller gets `value`, which was read from `bytes`. Returns undefined if the record has no unknown fields. */
+export function receive(codec: Encoding, bytes: Uint8Array, value: unknown): Received | undefined {
   const stripping = strippingOf(codec);
+  if (stripping === undefined) return undefined;
+  let seenBytes: Uint8Array;
   try {
-    return stripping !== undefined && !equalBytes(stripping.writeOutput(decoded), bytes);
+    seenBytes = stripping.writeOutput(value);
   } catch {
-    return true;
+    return undefined;
   }
+  return equalBytes(seenBytes, bytes) ? undefined : receiveEncoded(codec, seenBytes, value);
+}
+
+/** Like `receive`, for a value whose encoding is known. */
+export function receiveEncoded(codec: Encoding, encoded: Uint8Array, value: unknown): Received {
+  const seen = strippingOf(codec)?.parse(encoded);
+  return { seen, parts: new Map(new Given(value, seen).sources.entries().map(([part, object]) => [object, part])) };
 }
 
 /** Returns the encoded value with the unknown fields of `stored`. Throws KvError `refused` if it cannot tell where one belongs. */
@@ -86,11 +104,10 @@ interface Placement {
 }
 
 function placeUnknownFields(stripping: Stripping, storedBytes: Uint8Array, change: Change): Placement {
-  // A record that the schema rejects has not been read, and is being replaced.
-  const seenBytes = resave(stripping, storedBytes);
-  if (seenBytes === undefined || equalBytes(seenBytes, storedBytes)) return { kept: [] };
+  const { received } = change;
+  const seen = received === undefined ? readAgain(stripping, storedBytes) : received.seen;
+  if (seen === undefined) return { kept: [] };
   const stored = stripping.parse(storedBytes);
-  const seen = stripping.parse(seenBytes);
   const { stripped, origins } = compareWithOutput(stored, seen);
   const unknown = ignoredAmong(stripping, stored, stripped, (field) => toggleField(field.stored, field));
   if (unknown.length === 0) return { kept: [] };
@@ -98,6 +115,8 @@ function placeUnknownFields(stripping: Stripping, storedBytes: Uint8Array, chang
   const changed = stripping.parse(change.encoded);
   const given = new Given(change.given, changed);
   const successors = findSuccessors(seen, changed, {
+    passedBack: received && passedBack(received, given),
+    isDisplaced: (item) => given.isDisplaced(item),
     storedOf: (object) => origins.get(object),
     isCopy: (object) => given.isShared(object),
     conversionsAmong: (edits) => conversionsAmong(stripping, { before: seen, after: changed }, edits),
@@ -108,16 +127,40 @@ function placeUnknownFields(stripping: Stripping, storedBytes: Uint8Array, chang
   const isRemovedFromAll = (group: readonly Fields[], name: string): boolean =>
     removals.getOrInsert(group, new Map()).getOrInsertComputed(name, () => group.every((object) => given.removes(object, name)));
   const kept: Placement['kept'][number][] = [];
+  const handedOut = new Set(received?.parts.values());
+  const lookalikes = new Map<string, Fields[]>();
+  const lookalikesOf = (field: Field): Fields[] =>
+    lookalikes.getOrInsertComputed(field.kind, () =>
+      recordsIn(changed).filter((object) => Object.keys(field.seen).some((name) => name in object)),
+    );
   for (const field of unknown) {
-    const successor = successors.get(field.seen) ?? { candidates: [] };
+    const successor = field.isFollowed ? (successors.get(field.seen) ?? { candidates: [] }) : { candidates: [lookalikesOf(field)] };
     if ('candidates' in successor) {
       if (!successor.candidates.every((group) => isRemovedFromAll(group, field.name))) return { kept: [], doubtful: field };
       continue;
     }
-    const target = successor.certain;
-    if (given.mayRemove(target, field.name)) return { kept: [], doubtful: field };
-    if (!given.removes(target, field.name) && partOf(target, field.name) === undefined) kept.push({ ...field, target });
+    for (const target of successor.certain) {
+      // The schema has put a default in the place of an object that the caller has removed.
+      if (given.removes(target, field.name) || (given.lacks(target) && handedOut.has(field.seen))) continue;
+      if (given.mayRemove(target, field.name)) return { kept: [], doubtful: field };
+      if (partOf(target, field.name) === undefined) kept.push({ ...field, target });
+    }
   }
   // A field must not override the change, as the stale one of a field's two names could.
   return { changed, kept: ignoredAmong(stripping, changed, kept, (field) => toggleField(field.target, field)) };
+}
+
+/** Returns undefined if the record has no unknown fields. One that the schema rejects has not been read, and is being replaced. */
+function readAgain(stripping: Stripping, storedBytes: Uint8Array): unknown {
+  const seenBytes = resave(stripping, storedBytes);
+  return seenBytes === undefined || equalBytes(seenBytes, storedBytes) ? undefined : stripping.parse(seenBytes);
+}
+
+function passedBack({ parts }: Received, given: Given): Map<Fields, Fields[]> {
+  const places = new Map<Fields, Fields[]>();
+  for (const [place, object] of given.sources) {
+    const part = parts.get(object);
+    if (part !== undefined) places.getOrInsert(part, []).push(place);
+  }
+  return places;
 }

@@ -15,6 +15,12 @@ export const entriesOf = (value: unknown): readonly (readonly [unknown, unknown]
 
 export const partOf = (value: unknown, key: unknown): unknown => (value instanceof Map ? value.get(key) : fieldOf(value, String(key)));
 
+/** Returns the plain objects in `data`, at any depth. */
+export const recordsIn = (data: unknown): Fields[] => [
+  ...(isRecord(data) ? [data] : []),
+  ...(itemsOf(data) ?? entriesOf(data).map(([, part]) => part)).flatMap(recordsIn),
+];
+
 /** Unlike an assignment, this cannot set the prototype. */
 export function setField(object: Fields, name: string, value: unknown): void {
   Object.defineProperty(object, name, { value, enumerable: true, writable: true, configurable: true });

@@ -1,6 +1,7 @@
 // Finds out which fields a schema knows. A Standard Schema does not list them, so it is applied to variations of a record.
 import { type Path, isRecord } from '../fields.ts';
 import { findDifference } from '../strict/plain-data.ts';
+import { positionsIn } from './items.ts';
 import { type Fields, entriesOf, isObject, itemsOf, partOf, setField } from './parts.ts';
 import type { Edit } from './successors.ts';
 
@@ -25,6 +26,8 @@ export interface Field {
   readonly seen: Fields;
   /** Its path without the keys of collections. The schema treats all fields of one kind alike. */
   readonly kind: string;
+  /** If not, the schema may have reordered a list around it, and `seen` may be another item. */
+  readonly isFollowed: boolean;
 }
 
 /** An object with more fields is taken for a dictionary. */
@@ -48,11 +51,12 @@ function reread(stripping: Stripping, data: unknown): unknown {
 export function compareWithOutput(data: unknown, output: unknown): { readonly stripped: Field[]; readonly origins: Map<Fields, Fields> } {
   const stripped: Field[] = [];
   const origins = new Map<Fields, Fields>();
-  const visit = (stored: unknown, seen: unknown, path: Path, kind: string): void => {
+  const visit = (stored: unknown, seen: unknown, path: Path, kind: string, isFollowed: boolean): void => {
     const items = itemsOf(stored);
     const seenItems = itemsOf(seen);
     if (items !== undefined && items.length === seenItems?.length)
-      for (const [i, item] of items.entries()) if (isObject(item)) visit(item, seenItems[i], [...path, i], `${kind}.*`);
+      for (const [i, at] of positionsIn(seenItems, items).entries())
+        if (isObject(items[i])) visit(items[i], seenItems[at ?? i], [...path, i], `${kind}.*`, isFollowed && at !== undefined);
 
     const areRecords = isRecord(stored) && isRecord(seen);
     if (areRecords) origins.set(seen, stored);
@@ -63,13 +67,13 @@ export function compareWithOutput(data: unknown, output: unknown): { readonly st
       if (areRecords && value !== undefined && seenPart === undefined) {
         // The names of the other fields tell the members of a union apart.
         const member = entries.length > MAX_FIELDS ? [] : Object.keys(seen);
-        stripped.push({ name, value, path: [...path, name], stored, seen, kind: JSON.stringify([kind, name, member]) });
+        stripped.push({ name, value, path: [...path, name], stored, seen, kind: JSON.stringify([kind, name, member]), isFollowed });
       } else if (isObject(value)) {
-        visit(value, seenPart, [...path, name], `${kind}.${areRecords && entries.length <= MAX_FIELDS ? name : '*'}`);
+        visit(value, seenPart, [...path, name], `${kind}.${areRecords && entries.length <= MAX_FIELDS ? name : '*'}`, isFollowed);
       }
     }
   };
-  visit(data, output, [], '');
+  visit(data, output, [], '', true);
   return { stripped, origins };
 }
 

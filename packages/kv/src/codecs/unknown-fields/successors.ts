@@ -1,16 +1,18 @@
 // Finds out what a change has made of each object in a record, by comparing the data before and after it.
 //
-// 1. An object that is still under its key, or unchanged in its list, has stayed. It may have been edited, unless its old contents
-//    have turned up elsewhere, its new ones come from elsewhere, or the schema takes it for another member of a union.
+// An object that the caller has received and passed back is itself, wherever it is now. The others are compared by their contents:
+//
+// 1. An object that is still under its key, or unchanged at its position in a list, has stayed. It may have been edited, unless its old
+//    contents have turned up elsewhere, its new ones come from elsewhere, or the schema takes it for another member of a union.
 // 2. An object that has left its place has moved, if an equal one has arrived in a place that was empty.
-// 3. Otherwise it has been removed, unless an object has arrived that it may have become: one in its list, or with one of its fields.
+// 3. Otherwise it has been removed, unless an object has arrived that it may have become: one in its list, or with one of its values.
 //
 // Whatever fits none of these is in doubt, and so is everything within it.
 import { isRecord } from '../fields.ts';
 import { type Fields, Fingerprints, entriesOf, isObject, itemsOf, partOf } from './parts.ts';
 
 /** The object after the change, or the objects that it may be. Many objects share a group of candidates. One that is gone has none. */
-export type Successor = { readonly certain: Fields } | { readonly candidates: readonly (readonly Fields[])[] };
+export type Successor = { readonly certain: readonly Fields[] } | { readonly candidates: readonly (readonly Fields[])[] };
 
 export interface Edit {
   readonly before: Fields;
@@ -18,6 +20,10 @@ export interface Edit {
 }
 
 export interface Evidence {
+  /** The objects that the caller has passed back, each with its places after the change. Undefined if the call has handed out none. */
+  readonly passedBack: ReadonlyMap<Fields, readonly Fields[]> | undefined;
+  /** Returns whether the caller may have put an item at another position than the one that it has after the change. */
+  readonly isDisplaced: (item: unknown) => boolean;
   /** Returns an object with its unknown fields, in which two equal ones may differ. */
   readonly storedOf: (before: Fields) => unknown;
   /** Returns whether an object is a copy of another. */
@@ -47,47 +53,79 @@ class Comparison {
   readonly #left: Place[] = [];
   readonly #arrived: Place[] = [];
   readonly #doubted = new Set<Place | undefined>();
+  /** The objects that were passed back, before and after the change. They take no part in the comparison of contents. */
+  readonly #identified = new Set<unknown>();
+  /** The lists with a new item that may be an edit of an old one. */
+  readonly #editedLists = new Set<unknown>();
+  /** For an object that was passed back in another place, the new one under its old key, if that may be its edited copy. */
+  readonly #forks = new Map<Fields, Fields>();
 
   constructor(before: unknown, after: unknown, evidence: Evidence) {
     this.#evidence = evidence;
+    const passedBack = [...(evidence.passedBack ?? [])];
+    for (const [object, places] of passedBack) for (const each of [object, ...places]) this.#identified.add(each);
     this.#pair(before, after, undefined);
-    const edits = this.#stayed.filter((place) => this.#prints.of(place.before) !== this.#prints.of(place.after));
+    for (const [object, [place]] of passedBack) if (place !== undefined) this.#stay(object, place, undefined);
+    const allEdits = this.#stayed.filter((place) => this.#prints.of(place.before) !== this.#prints.of(place.after));
+    const edits = allEdits.filter((edit) => !this.#identified.has(edit.before));
     const editedTo = this.#byContents(edits.map((edit) => edit.after));
     const arrivals = this.#byContents(this.#arrived.map(({ object }) => object));
     const departures = this.#byContents(this.#left.map(({ object }) => object));
-    this.#followStayed(edits, [editedTo, arrivals], [this.#byContents(edits.map((edit) => edit.before)), departures]);
+    this.#followStayed(allEdits, [editedTo, arrivals], [this.#byContents(edits.map((edit) => edit.before)), departures]);
     this.#followLeft(editedTo, arrivals, departures);
   }
 
   #pair(before: unknown, after: unknown, parent: Place | undefined): void {
     const items = itemsOf(before);
     if (items !== undefined && itemsOf(after) !== undefined) return this.#pairItems(items, after, parent);
-    if (isRecord(before) && isRecord(after)) {
-      const place = { object: before, parent, before, after };
-      this.#stayed.push(place);
-      this.#pairEntries(before, after, place);
+    if (isRecord(before) && isRecord(after) && !this.#identified.has(before) && !this.#identified.has(after)) {
+      this.#stay(before, after, parent);
     } else if (before instanceof Map && after instanceof Map) {
       this.#pairEntries(before, after, parent);
     } else {
-      collect(this.#left, before, parent);
-      collect(this.#arrived, after, undefined);
+      if (isRecord(before) && isRecord(after) && !this.#identified.has(after) && this.#shareValue(before, after))
+        this.#forks.set(before, after);
+      this.#collect(this.#left, before, parent);
+      this.#collect(this.#arrived, after, undefined);
     }
+  }
+
+  #stay(before: Fields, after: Fields, parent: Place | undefined): void {
+    const place = { object: before, parent, before, after };
+    this.#stayed.push(place);
+    this.#pairEntries(before, after, place);
   }
 
   #pairEntries(before: object, after: object, parent: Place | undefined): void {
     for (const [key, part] of entriesOf(before)) this.#pair(part, partOf(after, key), parent);
-    for (const [key, part] of entriesOf(after)) if (partOf(before, key) === undefined) collect(this.#arrived, part, undefined);
+    for (const [key, part] of entriesOf(after)) if (partOf(before, key) === undefined) this.#collect(this.#arrived, part, undefined);
   }
 
   #pairItems(items: readonly unknown[], list: unknown, parent: Place | undefined): void {
-    const unpaired = this.#byContents((itemsOf(list) ?? []).filter(isObject));
-    for (const [print, equals] of this.#byContents(items.filter(isObject))) {
-      // If some of several equal items are gone, their order does not tell which.
+    const isCompared = (item: unknown): boolean => isObject(item) && !this.#identified.has(item);
+    const [old, now] = [items.filter(isCompared), (itemsOf(list) ?? []).filter(isCompared)];
+    // Equal contents at another position may be an edit. Only a call that cannot pass objects back needs to insert or remove copies.
+    const isShifted = this.#evidence.passedBack === undefined && (this.#isWithin(old, now) || this.#isWithin(now, old));
+    const successors = new Map(old.map((item, i) => [item, now[i]]));
+    const unpaired = this.#byContents(now);
+    for (const [print, equals] of this.#byContents(old)) {
       const others = unpaired.get(print) ?? [];
-      if (others.length < equals.length) for (const item of equals) collect(this.#left, item, parent, list);
-      else others.splice(0, equals.length).forEach((other, i) => this.#pair(equals[i], other, parent));
+      const isInPlace = (item: unknown, i: number): boolean => successors.get(item) === others[i] && !this.#evidence.isDisplaced(others[i]);
+      // If some of several equal items are gone, their order does not tell which.
+      if (others.length >= equals.length && (isShifted || equals.every(isInPlace)))
+        others.splice(0, equals.length).forEach((other, i) => this.#pair(equals[i], other, parent));
+      else for (const item of equals) this.#collect(this.#left, item, parent, list);
     }
-    for (const others of unpaired.values()) for (const other of others) collect(this.#arrived, other, undefined, list);
+    const added = [...unpaired.values()].flat();
+    for (const item of added) this.#collect(this.#arrived, item, undefined, list);
+    if (added.length > 0 && !isShifted) this.#editedLists.add(list);
+  }
+
+  /** Returns whether insertions alone turn `some` into `all`. */
+  #isWithin(some: readonly unknown[], all: readonly unknown[]): boolean {
+    let found = 0;
+    for (const item of all) if (found < some.length && this.#prints.of(item) === this.#prints.of(some[found])) found++;
+    return found === some.length && !all.some(this.#evidence.isDisplaced) && !some.some(this.#evidence.isDisplaced);
   }
 
   #followStayed(edits: readonly Edit[], gained: readonly Groups[], lost: readonly Groups[]): void {
@@ -98,17 +136,23 @@ class Comparison {
     for (const place of this.#stayed) {
       const { before, after, parent } = place;
       const isEdited = edited.has(place);
-      const isReplaced = isEdited && (isAmong(gained, before) || isAmong(lost, after) || this.#evidence.isCopy(after));
-      if (isReplaced || this.#doubted.has(parent)) this.#doubted.add(place);
+      const passedBack = this.#evidence.passedBack?.get(before);
+      const isReplaced =
+        isEdited && passedBack === undefined && (isAmong(gained, before) || isAmong(lost, after) || this.#evidence.isCopy(after));
+      const fork = this.#forks.get(before);
+      if (isReplaced || fork !== undefined || this.#doubted.has(parent)) this.#doubted.add(place);
       // An unchanged object is still itself, whatever its parent has become.
       if (isEdited && (conversions.has(place) || converted.has(parent))) converted.add(place);
-      this.successors.set(before, this.#doubted.has(place) || converted.has(place) ? { candidates: [[after]] } : { certain: after });
+      const places = [...(passedBack ?? [after]), ...(fork === undefined ? [] : [fork])];
+      this.successors.set(before, this.#doubted.has(place) || converted.has(place) ? { candidates: [places] } : { certain: places });
     }
   }
 
   #followLeft(editedTo: Groups, arrivals: Groups, departures: Groups): void {
     const moves = new Map<Fields, Fields | undefined>();
+    const mayBeEdited = new Set(this.#left.filter(({ list }) => this.#editedLists.has(list)).map(({ object }) => object));
     for (const [print, equals] of departures) {
+      if (equals.some((object) => mayBeEdited.has(object))) continue;
       const others = arrivals.get(print) ?? [];
       const areAlike = new Set(equals.map((object) => this.#prints.of(this.#evidence.storedOf(object)))).size === 1;
       if (areAlike && others.length <= equals.length) equals.forEach((object, i) => moves.set(object, others[i]));
@@ -117,23 +161,42 @@ class Comparison {
     const moved = new Set(moves.values());
     const newByTrait = new Map<unknown, Fields[]>();
     for (const place of this.#arrived)
-      if (!moved.has(place.object)) for (const trait of traitsOf(place)) newByTrait.getOrInsert(trait, []).push(place.object);
+      if (!moved.has(place.object)) for (const trait of this.#traitsOf(place)) newByTrait.getOrInsert(trait, []).push(place.object);
 
     for (const place of this.#left) {
       const { object, parent } = place;
       const print = this.#prints.of(object);
       const move = moves.get(object);
       if (move !== undefined && !this.#doubted.has(parent)) {
-        this.successors.set(object, { certain: move });
+        this.successors.set(object, { certain: [move] });
         continue;
       }
       // Of several objects that are alike in every field, any may count as the one that was removed.
       const isSurplus = moves.has(object) && move === undefined;
       const equals = [isSurplus ? undefined : arrivals.get(print), editedTo.get(print)];
-      const candidates = [...equals, ...traitsOf(place).map((trait) => newByTrait.get(trait))].filter((group) => group !== undefined);
+      const candidates = [...equals, ...this.#traitsOf(place).map((trait) => newByTrait.get(trait))].filter((group) => group !== undefined);
       if (candidates.length > 0) this.#doubted.add(place);
       this.successors.set(object, { candidates });
     }
+  }
+
+  #shareValue(one: Fields, other: Fields): boolean {
+    return Object.entries(one).some(([name, value]) => this.#prints.of(value) === this.#prints.of(partOf(other, name)));
+  }
+
+  /** What an object shares with one that it may have become. */
+  #traitsOf({ object, list }: Place): unknown[] {
+    const values = Object.entries(object).map(([name, value]) => `${this.#prints.of(value)} ${name}`);
+    return list === undefined ? values : [...values, list];
+  }
+
+  /** Adds the objects in `value` to `places`, except those that were passed back. */
+  #collect(places: Place[], value: unknown, parent: Place | undefined, list?: unknown): void {
+    if (this.#identified.has(value)) return;
+    const place = isRecord(value) ? { object: value, parent, list } : undefined;
+    if (place !== undefined) places.push(place);
+    for (const item of itemsOf(value) ?? []) this.#collect(places, item, parent, list);
+    for (const [, part] of entriesOf(value)) this.#collect(places, part, place ?? parent);
   }
 
   #byContents<T>(values: readonly T[]): Map<number, T[]> {
@@ -143,13 +206,3 @@ class Comparison {
 
 /** Equal objects, by their fingerprint. */
 type Groups = ReadonlyMap<number, readonly Fields[]>;
-
-const traitsOf = ({ object, list }: Place): unknown[] => [...Object.keys(object), ...(list === undefined ? [] : [list])];
-
-/** Adds all objects in `value` to `places`. */
-function collect(places: Place[], value: unknown, parent: Place | undefined, list?: unknown): void {
-  const place = isRecord(value) ? { object: value, parent, list } : undefined;
-  if (place !== undefined) places.push(place);
-  for (const item of itemsOf(value) ?? []) collect(places, item, parent, list);
-  for (const [, part] of entriesOf(value)) collect(places, part, place ?? parent);
-}

@@ -1,0 +1,45 @@
+// Follows the items of a list through a schema, which may sort them.
+import { isDate } from '../../date.ts';
+import { isRecord } from '../fields.ts';
+import { isObject, itemsOf } from './parts.ts';
+
+type Leaves = ReadonlyMap<string, unknown>;
+
+/** A caller's value may have a cycle. */
+const MAX_DEPTH = 3;
+
+/**
+ * Returns the position in `output` of each item of `input`, or undefined for one that cannot be followed. Items that contradict
+ * the output at their own position are followed by a field that tells them apart.
+ */
+export function positionsIn(output: readonly unknown[], input: readonly unknown[]): (number | undefined)[] {
+  const positions: (number | undefined)[] = [...input.keys()];
+  if (input.length !== output.length) return positions.fill(undefined);
+  const misplaced = input
+    .flatMap((item, at) => (isObject(item) ? [{ at, from: leavesOf(item), to: leavesOf(output[at]) }] : []))
+    .filter(({ from, to }) => from.entries().some(([path, leaf]) => to.has(path) && to.get(path) !== leaf));
+  // A single item has no other to change places with.
+  if (misplaced.length < 2) return positions;
+
+  for (const path of misplaced[0]?.from.keys() ?? []) {
+    const byLeaf = new Map(misplaced.map(({ at, to }) => [to.get(path), at]));
+    const found = misplaced.map(({ from }) => byLeaf.get(from.get(path)));
+    if (found.includes(undefined) || new Set(found).size < found.length) continue;
+    for (const [i, { at }] of misplaced.entries()) positions[at] = found[i];
+    return positions;
+  }
+  for (const { at } of misplaced) positions[at] = undefined;
+  return positions;
+}
+
+function leavesOf(item: unknown): Leaves {
+  const leaves = new Map<string, unknown>();
+  const visit = (value: unknown, path: string, depth: number): void => {
+    if (isDate(value)) leaves.set(path, value.toJSON());
+    else if (depth > 0 && !isRecord(value)) leaves.set(path, isObject(value) ? itemsOf(value)?.length : value);
+    else if (isObject(value) && !ArrayBuffer.isView(value) && depth < MAX_DEPTH)
+      for (const [name, part] of Object.entries(value)) visit(part, `${path}.${name}`, depth + 1);
+  };
+  visit(item, '', 0);
+  return new Map(leaves.entries().filter(([, leaf]) => leaf !== undefined));
+}
