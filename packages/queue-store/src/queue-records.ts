@@ -21,7 +21,9 @@ export interface Tries {
   readonly sinceMs?: number;
   /** For a job with steps: how many it had stored when this was written. It is absent in a first claim. */
   readonly steps?: number | undefined;
-  /** The option `attempts` of the step that those are followed by, once a run has reached it. */
+  /** The name of the step that those are followed by, once a run has reached it. */
+  readonly step?: string | undefined;
+  /** The option `attempts` of that step. */
   readonly stepAttempts?: number | undefined;
   /** Set if the last run has failed outside of any step, or has exceeded a step's own timeout in its last attempt. */
   readonly ending?: 'between-steps' | 'timed-out' | undefined;
@@ -32,7 +34,14 @@ export interface Tries {
 }
 
 /** What `Tries` has at the start of each step. */
-export const FIRST_ATTEMPT: Omit<Tries, 'alone'> = { attempt: 1, crashes: 0, stepAttempts: undefined, ending: undefined, cause: undefined };
+export const FIRST_ATTEMPT: Omit<Tries, 'alone'> = {
+  attempt: 1,
+  crashes: 0,
+  step: undefined,
+  stepAttempts: undefined,
+  ending: undefined,
+  cause: undefined,
+};
 
 /** The value of `error/<id>` for a job that will be retried, and of `reason/<id>` for a dead job. */
 export interface Failure {

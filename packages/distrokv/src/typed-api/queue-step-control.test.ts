@@ -144,22 +144,103 @@ test('a handler that waits for the lock of its abandoned run is reported', async
   assert.match(warning, /^job-stuck: .*job job .*take that inside a step/);
 });
 
-test('a result that is too large fails its step, whose effect no retry repeats', async (t) => {
-  const { kv, queue, run, effects } = await setUp(t);
-  const large = 'x'.repeat(256 << 10);
-  const handler = async (job: StepJob): Promise<void> => {
-    const write = job.transaction('write', (tx) => [tx.set('key', ''), large]);
-    assert.equal(await write.catch((error: StepError) => error.code), 'too-large');
-    await job.step('fetch', () => [effects.push('fetched'), large]);
-  };
-  await run(handler);
-  await queue.retry('job');
-  queue.work((_, job) => handler(job));
-  assert.match((await queue.wait('job'))?.error?.message ?? '', /^step "fetch" failed: .*the limit is 262144/);
-  assert.deepEqual([effects, await kv.get('key')], [['fetched'], undefined]);
+test('a worker reports only one of its handlers that stay outside of any step', async (t) => {
+  const { kv, queue, effects, warnings } = await setUp(t);
+  const finish = Promise.withResolvers<void>();
+  queue.work((value, job) => (value === 'nap' ? job.sleep('nap', '0ms') : effects.push(value) && finish.promise), { concurrency: 3 });
+  await queue.wait(await queue.send('nap', { id: 'nap' }));
+  for (const value of ['a', 'b', 'c']) await queue.send(value);
+  while (effects.length < 3) await kv.clock.advance('100ms');
+  for (let i = 0; i < 25; i++) await kv.clock.advance('1s');
+  finish.resolve();
+  assert.equal(warnings.filter((each) => each.startsWith('job-stuck')).length, 1);
 });
 
-test("an array keeps its named properties, and its class's getters", async (t) => {
+for (const method of ['step', 'transaction'] as const)
+  test(`a ${method} whose result is too large makes the job dead without a rejection, until the handler is fixed`, async (t) => {
+    const { queue, run, effects } = await setUp(t);
+    const pay = async (job: StepJob, page: string): Promise<void> => {
+      const call = (provider: string): unknown => ({ calls: effects.push(provider), match: /ok/.exec(page) });
+      for (const provider of ['a', 'b'])
+        try {
+          await job[method](provider, () => call(provider));
+          return;
+        } catch {
+          effects.push('caught');
+        }
+    };
+    const dead = await run((job) => pay(job, 'ok'.repeat(150_000)));
+    assert.match(dead?.error?.message ?? '', /^step "a": .*the limit is 262144; .* is result\.match\.input, with 300002 bytes/);
+    assert.deepEqual(effects, ['a']);
+    await queue.retry('job');
+    queue.work((_, job) => pay(job, 'ok'));
+    assert.deepEqual([await queue.wait('job'), effects], [undefined, ['a', 'a']]);
+  });
+
+for (const error of [new PermanentError('closed'), new Error('blip')])
+  test(`a new ${error.name} between replayed steps counts as usual after a handled failure`, async (t) => {
+    const { kv, queue, effects, warnings } = await setUp(t);
+    const handler = async (_: string, job: StepJob): Promise<void> => {
+      await job.step('sms', () => Promise.reject(new PermanentError('no phone'))).catch(() => undefined);
+      await job.step('ship', () => undefined);
+      if (effects.push('run') === 2) throw error;
+      await job.sleep('nap', '0ms');
+    };
+    queue.work(handler, { backoff: () => '0ms' });
+    await queue.send('', { id: 'job' });
+    while (warnings.length === 0) await kv.clock.advance('100ms');
+    assert.match(warnings.join(), new RegExp(`^job-failed: .*${error.message}$`));
+    assert.equal((await queue.wait('job'))?.error?.message, error instanceof PermanentError ? 'closed' : undefined);
+  });
+
+for (const after of ['the failed step', 'a refund'])
+  test(`a worker that leaves a job because it has thrown after ${after} reports that error`, async (t) => {
+    const { kv, queue, effects, warnings } = await setUp(t);
+    queue.work(async (_, job) => {
+      const failure = await job.step('charge', () => Promise.reject(new PermanentError('declined'))).catch((error: StepError) => error);
+      if (after === 'a refund') await job.step('refund', () => undefined);
+      if (effects.push('run') === 2) throw after === 'a refund' ? failure : new PermanentError('also declined');
+      await job.sleep('nap', '0ms');
+    });
+    await queue.send('', { id: 'job' });
+    while (warnings.length === 0 || (await queue.counts()).running > 0) await kv.clock.advance('100ms');
+    const job = await queue.get('job');
+    assert.equal(job?.state, 'waiting');
+    for (const message of [warnings[0], job.error?.message]) assert.match(message ?? '', /"nap", but this handler has thrown .*declined/);
+  });
+
+for (const attempts of [1, 3])
+  test(`a step that replaces a failing one gets all of its ${attempts} attempts`, async (t) => {
+    const { kv, queue, run, effects } = await setUp(t);
+    {
+      await using _worker = queue.work((_, job) => job.step('former', () => assert.fail()), { backoff: () => '1d' });
+      await queue.send('', { id: 'job' });
+      await kv.untilIdle();
+    }
+    await queue.runNow('job');
+    const fail = (job: StepJob) => Promise.reject(new Error(`call ${effects.push(job.attempt)}`));
+    const dead = await run((job) => job.step('later', () => fail(job), { attempts }));
+    assert.deepEqual([effects, dead?.error?.message], [[1, 2, 3].slice(0, attempts), `step "later" failed: call ${attempts}`]);
+  });
+
+test('a message with an ID is too late after its receive has timed out, until a waitFor lists its name', async (t) => {
+  const { kv, queue, effects } = await setUp(t);
+  queue.work(async (_, job) => {
+    await job.receive('paid', { timeout: '0ms' });
+    await job.sleep('nap', '1d');
+    effects.push((await job.waitFor('again', 'paid', { timeout: '1d' }))?.value);
+  });
+  await queue.send('', { id: 'job' });
+  await kv.untilIdle();
+  assert.equal(await queue.notify('job', 'paid', 1, { messageId: '1' }), false);
+  await queue.runNow('job');
+  await kv.untilIdle();
+  assert.equal(await queue.notify('job', 'paid', 2, { messageId: '2' }), true);
+  await queue.wait('job');
+  assert.deepEqual(effects, [2]);
+});
+
+test("an array keeps its named properties and its class's getters, and whether they are enumerable", async (t) => {
   const { run, effects } = await setUp(t);
   class Rows extends Array<number> {
     get first(): number | undefined {
@@ -169,9 +250,16 @@ test("an array keeps its named properties, and its class's getters", async (t) =
   await run(async (job) => {
     const match = await job.step('match', () => /(?<n>\d+)/.exec('order-12'));
     const rows = await job.step('rows', (): unknown => Object.defineProperty(Rows.of(4), 'count', { value: 1 }));
-    effects.push(match?.[1], match?.groups?.['n'], rows);
+    effects.push(
+      match?.[1],
+      match?.groups?.['n'],
+      Object.keys(match ?? {}),
+      rows,
+      (rows as Rows).first,
+      Reflect.get(rows as Rows, 'count'),
+    );
   });
-  assert.deepEqual(effects, ['12', '12', Object.assign([4], { count: 1, first: 4 })]);
+  assert.deepEqual(effects, ['12', '12', ['0', '1', 'index', 'input', 'groups'], [4], 4, 1]);
 });
 
 test('jobs that are left to another worker use no start of the rate limit, and are tried ever less often', async (t) => {
@@ -202,7 +290,7 @@ test('onDead commits its writes if it sends to the ID of a dead job, and the wor
   assert.equal(warnings.filter((each) => /^callback-failed: .*job ada of queue alerts is dead, so nothing was sent/.test(each)).length, 1);
 });
 
-test('notify gives the same answers before and during a wait, and stores each new messageId', async (t) => {
+test('notify gives the same answers before and during a wait, and stores a second message with an ID', async (t) => {
   const { kv, queue, effects } = await setUp(t);
   const notifyAll = async (id: string): Promise<void> => {
     const answers = [await queue.notify(id, 'paid', 1), await queue.notify(id, 'paid', 2)];

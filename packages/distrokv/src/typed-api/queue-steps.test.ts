@@ -182,7 +182,7 @@ test('a misuse makes the job dead at once, and its error names the step', async 
     backoff: [(job) => job.step('a', () => effects.push('a'), { backoff: '1s' as never }), /^step "a": .*must be a function/],
     timeout: [(job) => job.step('a', () => effects.push('a'), { timeout: 5 as never }), /^step "a": .*must be a duration/],
     nameless: [(job) => job.waitFor('a', [], { timeout: '1s' }), /^step "a": expected the name of a message/],
-    large: [(job) => job.step('a', () => 'x'.repeat(256 << 10)), /^step "a" failed: .*the job's steps would store \d+ bytes/],
+    large: [(job) => job.step('a', () => 'x'.repeat(256 << 10)), /^step "a": the job's steps would store \d+ bytes/],
     promise: [(job) => job.step('a', Promise.resolve() as never), /^step "a": expected a function/],
     endless: [(job) => job.receive('a', undefined as never), /^step "a": it needs a timeout/],
     duration: [(job) => job.sleep('a', 'soon' as never), /^step "a": /],

@@ -22,7 +22,7 @@ import { firstKeyValue, get, getRange, isAbsent, isCreatedAt, put, rangeIn } fro
 import { KvError } from '../errors.ts';
 import type { ClaimedJob } from './job-claims.ts';
 import type { QueueConfig } from './queue-config.ts';
-import { hasMoreThanItems, resultOf, withTypes } from './step-result.ts';
+import { hasMoreThanItems, largestPart, resultOf, withTypes } from './step-result.ts';
 import { MAX_TRAIL_BYTES, exactJson } from './trail-limits.ts';
 import type { TxnBatcher, TxnResult } from './txn-batcher.ts';
 
@@ -107,9 +107,11 @@ export class JobTrail {
     const record = encodeStep({ index: this.#length, timeMs, ...facts });
     const bytes = this.#bytes + trailBytes(name, record);
     if (bytes <= MAX_TRAIL_BYTES) return record;
+    const part = largestPart((parseJson(record) as StepRecord).result);
+    const hint = part === undefined ? '' : `the largest part of this step is ${part.path}, with ${part.bytes} bytes; `;
     throw new KvError(
       'too-large',
-      `the job's steps would store ${bytes} bytes, and the limit is ${MAX_TRAIL_BYTES}; store large data under a key, and return that key`,
+      `the job's steps would store ${bytes} bytes, and the limit is ${MAX_TRAIL_BYTES}; ${hint}store large data under a key, and return that key`,
     );
   }
 

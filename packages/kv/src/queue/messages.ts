@@ -123,8 +123,8 @@ function answerWithoutStoring(
       );
     return equalBytes(same.value, value);
   }
-  if (messageId !== undefined) return undefined;
   const isTooLate = steps.some((step) => step.name === name && step.messages === undefined && step.isTimedOut === true);
+  if (messageId !== undefined) return isTooLate && !steps.some((step) => step.messages?.includes(name)) ? false : undefined;
   return earlier.length > 0 || isTooLate ? false : undefined;
 }
 

@@ -5,7 +5,7 @@ import { PermanentError } from './permanent-error.ts';
 
 /**
  * A step has used up its attempts, or has thrown a {@link PermanentError}. It is the only error with which a method of a
- * {@link StepJob} rejects. If the handler later throws anything outside of a step, the job is dead.
+ * {@link StepJob} rejects. If the handler later throws anything after its last stored step, the job is dead.
  *
  * It must be the same in every run, so it has the `name`, the `code` and the message of the step's own error, but not that error
  * itself. That becomes its `cause` when the run in which the step has failed ends with an error. Recognize it with `instanceof`.

@@ -4,7 +4,7 @@
 // behind an interface, and anything behind `unknown`. Such a result is stored as the nearest JSON, which people and tools can read,
 // beside a table of the parts that stand for something else. The parts are numbered in the order of a depth-first walk.
 // The entry `undefined` or `null` also holds for the later nulls, so that a long list of either needs only one.
-import { hex } from '@distrokv/base';
+import { hex, utf8 } from '@distrokv/base';
 import type { StepRecord } from '@distrokv/queue-store';
 import { isError } from '../codecs/error-fields.ts';
 import { MAX_DEPTH, tagOf } from '../codecs/strict/plain-data.ts';
@@ -29,7 +29,8 @@ export function withTypes(value: unknown): StoredResult {
   let meaningOfNull = 'null';
   const visit = (part: unknown, depth: number): unknown => {
     const number = parts++;
-    if (number > MAX_TRAIL_BYTES || depth > MAX_DEPTH) throw new KvError('too-large', 'the value has too many parts, or is too deep');
+    if (number > MAX_TRAIL_BYTES || depth > MAX_DEPTH)
+      throw new KvError('too-large', `its result exceeds the limit of ${MAX_TRAIL_BYTES} parts or of ${MAX_DEPTH} levels`);
     const earlier = seen.get(part);
     if (earlier !== undefined) {
       types[number] = earlier;
@@ -49,10 +50,7 @@ export function withTypes(value: unknown): StoredResult {
 /** Converts one level. */
 function nearestJson(part: unknown): readonly [json: unknown, type?: string] {
   if (part === null) return [null, 'null'];
-  if (hasMoreThanItems(part)) {
-    const names = Object.getOwnPropertyNames(part).filter((name) => name !== 'length');
-    return [{ ...Object.fromEntries((part as unknown[]).entries()), ...dataOf(part as unknown[], names) }, 'Array'];
-  }
+  if (hasMoreThanItems(part)) return [fieldsOfArray(part as unknown[]), 'Array'];
   if (typeof part === 'string' || typeof part === 'boolean' || Array.isArray(part)) return [part];
   if (typeof part === 'number') return Number.isFinite(part) ? [part] : [String(part), 'number'];
   if (typeof part === 'bigint') return [String(part), 'bigint'];
@@ -66,6 +64,13 @@ function nearestJson(part: unknown): readonly [json: unknown, type?: string] {
   if (!isError(part)) return [dataOf(part)];
   const { name, message, stack, cause } = part;
   return [{ name, message, stack, ...(cause !== undefined && { cause }), ...dataOf(part) }, 'Error'];
+}
+
+/** `length` follows the enumerable properties, and precedes the others. */
+function fieldsOfArray(array: readonly unknown[]): Fields {
+  const all = dataOf(array, Object.getOwnPropertyNames(array));
+  const enumerable = Object.entries(all).filter(([name]) => Object.prototype.propertyIsEnumerable.call(array, name));
+  return { ...Object.fromEntries([...array.entries(), ...enumerable]), length: array.length, ...all };
 }
 
 /** Returns an object's fields and the values of its class's getters, which is all that a type without methods can declare. */
@@ -86,6 +91,19 @@ function readOrSkip(object: object, name: string): unknown {
   }
 }
 
+/** Finds the largest field or item of a stored result, and descends further while one part takes more than half. */
+export function largestPart(json: unknown, path = 'result', minBytes = 0): { readonly path: string; readonly bytes: number } | undefined {
+  if (typeof json !== 'object' || json === null) return undefined;
+  let largest = { name: '', bytes: minBytes };
+  for (const [name, part] of Object.entries(json)) {
+    const bytes = utf8(JSON.stringify(part)).length;
+    if (bytes > largest.bytes) largest = { name, bytes };
+  }
+  const { name, bytes } = largest;
+  if (bytes === minBytes) return undefined;
+  return largestPart((json as Fields)[name], `${path}.${name}`, bytes / 2) ?? { path: `${path}.${name}`, bytes };
+}
+
 export function resultOf({ result, types }: StoredResult): unknown {
   if (types === undefined) return result;
   const parts: unknown[] = [];
@@ -99,11 +117,14 @@ export function resultOf({ result, types }: StoredResult): unknown {
     const values = Object.values(json).map(visit);
     if (part instanceof Set) for (const item of values) part.add(item);
     else if (part instanceof Map) for (let i = 0; i < values.length; i += 2) part.set(values[i], values[i + 1]);
-    else
-      for (const [i, name] of Object.keys(json).entries()) {
-        const enumerable = type !== 'Error' || !['name', 'message', 'stack', 'cause'].includes(name);
-        Object.defineProperty(part, name, { value: values[i], enumerable, writable: true, configurable: true });
+    else {
+      const names = Object.keys(json);
+      const lengthAt = type === 'Array' && names.includes('length') ? names.indexOf('length') : Infinity;
+      for (const [i, name] of names.entries()) {
+        const enumerable = type === 'Error' ? !['name', 'message', 'stack', 'cause'].includes(name) : i < lengthAt;
+        if (i !== lengthAt) Object.defineProperty(part, name, { value: values[i], enumerable, writable: true, configurable: true });
       }
+    }
     return part;
   };
   return visit(result);

@@ -16,6 +16,6 @@ export const stepMutations: readonly Mutation[] = [
     find: ', ...absent.map((key) => isAbsent(key))]',
     replace: ']',
     scenario: 'job-steps',
-    ciSeed: 98,
+    ciSeed: 1,
   },
 ];
