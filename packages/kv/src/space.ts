@@ -451,7 +451,7 @@ export interface SetOptions extends Guard {
  * Using the handle after the function has returned is a `TypeError`.
  */
 export interface Transaction<V, K = string, In = never> {
-  /** Returns the value of a key, or undefined if the key does not exist. */
+  /** Returns the value of a key, or undefined if the key does not exist. Gets that start together share a request. */
   get(key: K): Promise<V | undefined>;
   /** Returns the pairs within the bounds, like {@link Space.list}. A key that is later added to the listed range is a conflict. */
   list(options?: Bounds<K> & { readonly limit?: number | undefined; readonly reverse?: boolean | undefined }): Promise<[K, V][]>;

@@ -89,12 +89,12 @@ export async function readKeys(session: Session, keys: readonly Uint8Array[], at
 }
 
 /** With `latest-keys`, each request reads the present, and no values. `firstKeys` is the number of keys in the first request. */
-async function readChunks(
+export async function readChunks(
   session: Session,
   keys: readonly Uint8Array[],
   at: number | 'latest-keys',
   call: Call,
-): Promise<{ readonly pairs: Found; readonly firstKeys: number }> {
+): Promise<{ readonly pairs: Found; readonly firstKeys: number; readonly revision: number }> {
   session.throwIfStopped(call.signal);
   const pairs: Found = [];
   const keysOnly = at === 'latest-keys';
@@ -116,7 +116,7 @@ async function readChunks(
       chunkKeys = Math.ceil(requests.length / 2);
     }
   }
-  return { pairs, firstKeys };
+  return { pairs, firstKeys, revision };
 }
 
 export type Stored = Pick<mvccpb.KeyValue, 'key' | 'value' | 'modRevision' | 'lease'>;

@@ -179,7 +179,12 @@ export const SPACE_ROWS: RowsOf<Space<string>, 'space'> = {
 
 /** `set` is in the row of `Space.transaction`, and the other writes are buffered in the same way. */
 export const TRANSACTION_ROWS: RowsOf<Transaction<string>, 'set' | 'delete' | 'in'> = {
-  get: [read((space, call) => space.transaction(async (tx) => [await tx.get('item/001'), await tx.get('none')], call), ['value', null])],
+  get: [
+    read((space, call) => space.transaction(async (tx) => [await tx.get('item/001'), await tx.get('none')], call), ['value', null]),
+    read((space, call) => space.transaction((tx) => Promise.all([tx.get('item/001'), tx.get('none')]), call), ['value', null], {
+      variant: 'with another',
+    }),
+  ],
   list: [
     {
       ...transaction(async (tx, i) => tx.set(KEY, ((await tx.list({ prefix: KEY }))[0]?.[1] ?? '') + mark(i)), marksUnder('key')),
