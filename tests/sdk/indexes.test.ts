@@ -50,6 +50,9 @@ test('against etcd, indexes are built, kept, repaired and read serializably, and
   assert.deepEqual(await users.verify(), { records: 117, missing: 0, stale: 0, errors: [] });
   assert.equal(await users.clear({ prefix: '11' }), 11);
   assert.equal((await users.by.tag.list({ key: 'A' }).toArray()).length, 106);
+  const sparse = users.by.tag.list({ key: 'A', limit: 1, where: ({ email }) => email === '99@' });
+  const bounded = await sparse.page(undefined, { scanLimit: 100 });
+  assert.deepEqual([bounded.items, (await sparse.page(bounded.cursor)).items[0]?.[0]], [[], '99']);
 
   // Both find the tag free before either writes.
   const [bothHaveRead, attempts] = [Promise.withResolvers<void>(), [] as string[]];

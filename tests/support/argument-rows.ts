@@ -120,7 +120,7 @@ async function typedRows(stack: AsyncDisposableStack, kv: distrokv.Store, endpoi
       transaction: [async () => undefined, {}],
       space: ['inner/', text, text],
     }),
-    ...on('PagedListing', space.list({ limit: 1 }), { page: [undefined] }),
+    ...on('PagedListing', space.list({ limit: 1 }), { page: [undefined, {}] }),
     ...on('Live', stack.use(await space.live()), { sync: [{}], changes: [{}] }),
     ...on('Store', kv, {
       lock: ['lock', {}],

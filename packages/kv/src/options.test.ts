@@ -50,7 +50,7 @@ test('an invalid argument is rejected with a message that names it', async () =>
     [() => untyped['set']?.('a', { b: 1 }), /^expected a string, got object; other types need a codec: json\(\) or bytes for values/],
     [
       () => kv.list('users/' as never).toArray(),
-      /^list: expected an options object \(prefix, gt, gte, lt, lte, limit, reverse, at, onUnreadable, signal\), got string$/,
+      /^list: expected an options object \(prefix, gt, gte, lt, lte, limit, reverse, at, onUnreadable, signal, where\), got string$/,
     ],
     [() => untyped['lock']?.('a', async () => undefined), /^the lock a: expected an options object \(ttl, wait, signal\), got function$/],
     [() => untyped['once']?.('a', async () => undefined), /^once: expected an options object \(keep, signal\), got undefined$/],

@@ -20,6 +20,7 @@ const SHARED_CHECKS: Readonly<Record<string, Check>> = {
   messages: is.optional(is.record),
   onProgress: callback,
   onUnreadable: callback,
+  where: callback,
 };
 
 /** Returns `options`. Throws a TypeError if it is not an object, or has an unknown property or one of another type. */

@@ -158,9 +158,9 @@ export interface Space<V, K = string, In = never> {
    * const lastTen = await cities.list({ reverse: true, limit: 10 }).toArray();
    * ```
    */
-  list<Stub = false>(options?: ListOptions<K>): ListingOf<[K, V], Stub>;
+  list<Stub = false>(options?: ListOptions<K> & Filter<V, K>): ListingOf<[K, V], Stub>;
   /** Lets a stub of this method leave out `page`, as for {@link Store.rateLimit}. */
-  list<Stub = false>(options?: ListOptions<K>): ListingOf<[K, V], Stub>;
+  list<Stub = false>(options?: ListOptions<K> & Filter<V, K>): ListingOf<[K, V], Stub>;
   /** Like {@link Space.list}, but fetches only the keys. */
   keys<Stub = false>(options?: ListOptions<K>): ListingOf<K, Stub>;
   /** Lets a stub of this method leave out `page`. */
@@ -333,6 +333,17 @@ export interface ListOptions<K> extends Bounds<K>, SkipUnreadable, Call {
   readonly at?: number | undefined;
 }
 
+/** The option of {@link Space.list} and {@link Index.list} that leaves records out. */
+export interface Filter<V, K = string> {
+  /**
+   * Lists only the records for which this returns true, and only those count toward `limit`. It must be synchronous. It runs in
+   * your process, so the other records within the bounds are read too.
+   *
+   * @defaultValue all records
+   */
+  readonly where?: ((value: V, key: K) => boolean) | undefined;
+}
+
 /** Options for {@link Space.search}. */
 export interface SearchOptions extends SkipUnreadable, Call {
   /**
@@ -375,7 +386,18 @@ export interface PagedListing<T> extends Listing<T> {
    * await using changes = kv.watch({ from: revision + 1 });
    * ```
    */
-  page(cursor?: string | null): Promise<Page<T>>;
+  page(cursor?: string | null, options?: PageOptions): Promise<Page<T>>;
+}
+
+/** Options for {@link PagedListing.page}. */
+export interface PageOptions {
+  /**
+   * Ends the page after this many records, whether or not they match `where`. The page can then be short or empty and still have
+   * a cursor, and its cursors can hold the key of a record that does not match.
+   *
+   * @defaultValue no limit
+   */
+  readonly scanLimit?: number | undefined;
 }
 
 type ListingOf<T, Stub> = Stub extends false ? PagedListing<T> : Listing<T>;

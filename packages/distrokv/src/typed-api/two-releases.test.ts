@@ -190,7 +190,13 @@ const idsOf = (pairs: readonly (readonly [string, unknown])[]): string[] => pair
 /** Each returns what it has read for an index key, and what it should have, given the IDs of the records with that key. */
 const LOOKUPS: EachMethod<AnyIndex, (index: AnyIndex, key: unknown, ids: readonly string[]) => Promise<readonly [unknown, unknown]>> = {
   find: async (index, key, ids) => [(await index.find(key))?.[0], ids[0]],
-  list: async (index, key, ids) => [idsOf(await index.list({ key }).toArray()), ids],
+  async list(index, key, ids) {
+    const rest = index.list({ key, where: (_, id) => id !== ids[0] });
+    return [
+      [idsOf(await index.list({ key }).toArray()), idsOf(await rest.toArray())],
+      [ids, ids.slice(1)],
+    ];
+  },
   count: async (index, key, ids) => [await index.count({ key }), ids.length],
   clear: null,
 };

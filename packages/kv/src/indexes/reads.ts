@@ -6,9 +6,9 @@ import { KvError, orRolledBack } from '../errors.ts';
 import { type Range, isWithin, singleKeyRange } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import type { Peeked } from '../session.ts';
-import type { ListOptions, PagedListing } from '../space.ts';
+import type { Filter, ListOptions, PagedListing } from '../space.ts';
 import type { Condition } from '../spaces/commit.ts';
-import { type Chunk, LIST_OPTIONS, SKIPPED, limitOf, pagedListing, scanRange } from '../spaces/listing.ts';
+import { type Chunk, LIST_OPTIONS, SKIPPED, limitOf, matcherOf, pagedListing, scanRange } from '../spaces/listing.ts';
 import { MAX_TXN_OPS, type Stored, readKeys } from '../spaces/reads.ts';
 import type { DeclaredIndex } from './declared-index.ts';
 import { checkFunctions, isTrusted } from './edited-functions.ts';
@@ -16,9 +16,9 @@ import { IndexError } from './index-error.ts';
 import type { Table, View } from './table.ts';
 
 type FindOptions = { readonly at?: number | undefined } & Call;
-type IndexListOptions = { readonly key?: unknown } & ListOptions<unknown>;
+type IndexListOptions<V, K> = { readonly key?: unknown } & ListOptions<unknown> & Filter<V, K>;
 
-const INDEX_LIST_OPTIONS = { key: true, ...LIST_OPTIONS } as const;
+const INDEX_LIST_OPTIONS = { key: true, ...LIST_OPTIONS, where: true } as const;
 const NO_OPTIONS: FindOptions = {};
 /** The records of a chunk and the definition take one request. */
 const MAX_CHUNK_ENTRIES = MAX_TXN_OPS - 1;
@@ -97,11 +97,12 @@ function peekRecord<V, K>(
   }
 }
 
-export function list<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, options: IndexListOptions): PagedListing<[K, V]> {
+export function list<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, options: IndexListOptions<V, K>): PagedListing<[K, V]> {
   return pagedListing<Row<V, K>, [K, V]>(table.session, options, {
     prefix: index.prefix,
     range: () => index.range(checkOptions('list', options, INDEX_LIST_OPTIONS)),
-    scan: (range, reverse) => scan(table, index, range, reverse, options),
+    scan: (range, reverse, scanLimit) => scan(table, index, range, { reverse, limit: scanLimit }, options),
+    matches: matcherOf(options),
     checkBounds: (found) => index.boundTypes.checkRead(table.session, options, options, found),
     decode({ key, id, item, record }) {
       if (item !== undefined || record === undefined) return item ?? SKIPPED;
@@ -133,15 +134,16 @@ async function* scan<V, K>(
   table: Table<V, K>,
   index: DeclaredIndex<V>,
   range: Range,
-  reverse: boolean,
-  options: IndexListOptions,
+  order: { readonly reverse: boolean; readonly limit: number },
+  options: IndexListOptions<V, K>,
 ): AsyncGenerator<Chunk<Row<V, K>>> {
   const { signal, at } = options;
   // A point read costs a fraction of a scan.
   const sole = index.isUnique && options.key !== undefined ? index.encodeKey(options.key) : undefined;
   const scanned = sole !== undefined && isWithin(range, sole) ? singleKeyRange(sole) : range;
   const reader = new RecordReader(table, index, options);
-  for await (const { pairs, revision, more } of scanRange(table.session, scanned, { reverse, at, signal }, chunkSizes(limitOf(options)))) {
+  const sizes = chunkSizes(options.where === undefined ? limitOf(options) : Infinity);
+  for await (const { pairs, revision, more } of scanRange(table.session, scanned, { ...order, at, signal }, sizes)) {
     const rows = pairs.map(({ key, value: id }): Row<V, K> => ({
       key,
       id,

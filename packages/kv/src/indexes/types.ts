@@ -3,7 +3,7 @@ import type { Call, Guard } from '../call.ts';
 import type { Codec } from '../codecs/codec.ts';
 import type { TuplePart } from '../codecs/tuple.ts';
 import type { KvError } from '../errors.ts';
-import type { Bounds, IncrementOptions, ListOptions, PagedListing, Prefix, SkipUnreadable, Space, Transaction } from '../space.ts';
+import type { Bounds, Filter, IncrementOptions, ListOptions, PagedListing, Prefix, SkipUnreadable, Space, Transaction } from '../space.ts';
 
 /** The key of an index: one part of a {@link tuple}, or several. Keys sort like tuples. A `Date` is the same part as its `getTime()`. */
 export type IndexKey = TuplePart | Date | readonly [TuplePart | Date, ...(TuplePart | Date)[]];
@@ -148,7 +148,7 @@ export interface Index<V, K, X> {
   /** Returns the key and the value of the first record with this index key, or undefined if there is none. */
   find(key: X, options?: { readonly at?: number | undefined } & Call): Promise<[K, V] | undefined>;
   /** Lists the records whose index key is `key`, or lies within the bounds. A record appears once for each such key. */
-  list(options?: { readonly key?: X } & ListOptions<X>): PagedListing<[K, V]>;
+  list(options?: { readonly key?: X } & ListOptions<X> & Filter<V, K>): PagedListing<[K, V]>;
   /**
    * Returns the number of results that `list` would have. A repeated count is fast, except on etcd, with `at`, or if a record in the
    * range has a TTL.

@@ -5,8 +5,8 @@ import { type Range, narrow, successor } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import type { Call } from '../call.ts';
-import { warnIfRejected } from '../promises.ts';
-import type { Bounds, ListOptions, Listing, Page, PagedListing, SkipUnreadable } from '../space.ts';
+import { synchronous, warnIfRejected } from '../promises.ts';
+import type { Bounds, Filter, ListOptions, Listing, Page, PageOptions, PagedListing, SkipUnreadable } from '../space.ts';
 import { type Position, borderPast, nextCursor, positionOf, previousCursor } from './cursor.ts';
 import { BOUND_OPTIONS, type Namespace, checkRevision } from './namespace.ts';
 import type { PackedRow } from './short-ranges.ts';
@@ -22,6 +22,7 @@ export const LIST_OPTIONS: OptionNames<ListOptions<unknown>> = {
   onUnreadable: true,
   signal: true,
 };
+const FILTERED_LIST_OPTIONS = { ...LIST_OPTIONS, where: true } as const;
 const COUNT_OPTIONS: OptionNames<CountOptions<unknown>> = { ...BOUND_OPTIONS, at: true, signal: true };
 const FIRST_PAGE_KEYS = 100;
 /** The page size after a timeout, which may have been caused by large values. */
@@ -42,10 +43,18 @@ async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   return all;
 }
 
-export function list<V, K>(ns: Namespace<V, K>, options: ListOptions<K>): PagedListing<[K, V]> {
-  return listRange(ns, 'list', options, (row) =>
-    'bytes' in row ? [ns.decodePackedKey(row), ns.decodePackedValue(row)] : [ns.decodeKey(row), ns.decodeValue(row)],
-  );
+export function list<V, K>(ns: Namespace<V, K>, options: ListOptions<K> & Filter<V, K>): PagedListing<[K, V]> {
+  const decode = (row: Row): [K, V] =>
+    'bytes' in row ? [ns.decodePackedKey(row), ns.decodePackedValue(row)] : [ns.decodeKey(row), ns.decodeValue(row)];
+  return listRange(ns, 'list', options, decode, matcherOf(options));
+}
+
+/** The options are validated only when the listing is read, so they can be anything here. */
+export function matcherOf<V, K>(options: Filter<V, K> | null): ((item: [K, V]) => boolean) | undefined {
+  const where = options?.where;
+  if (where === undefined) return undefined;
+  // A promise would match every record.
+  return ([key, value]) => synchronous(where(value, key), 'where: the function returned a promise, but must be synchronous');
 }
 
 export function keys<V, K>(ns: Namespace<V, K>, options: ListOptions<K>): PagedListing<K> {
@@ -57,21 +66,24 @@ function listRange<V, K, T>(
   method: 'list' | 'keys',
   options: ListOptions<K>,
   decode: (row: Row) => T,
+  matches?: (item: T) => boolean,
 ): PagedListing<T> {
   return pagedListing(ns.session, options, {
     prefix: ns.prefix,
     range() {
-      checkOptions(method, options, LIST_OPTIONS);
+      checkOptions(method, options, method === 'list' ? FILTERED_LIST_OPTIONS : LIST_OPTIONS);
       return ns.range(options);
     },
-    // Skipped rows do not count toward the limit, so with `onUnreadable` it is not known how many to fetch.
-    scan(range, reverse) {
-      const { limit, at, signal, onUnreadable } = options;
-      const scanned = { limit: onUnreadable === undefined ? limit : undefined, reverse, at, signal };
-      return scanRows(ns.session, range, scanned, method === 'keys');
+    // Skipped rows do not count toward the limit, so with `onUnreadable` or `where` it is not known how many to fetch.
+    scan(range, reverse, scanLimit) {
+      const { at, signal, onUnreadable } = options;
+      const maySkip = onUnreadable !== undefined || matches !== undefined;
+      const limit = maySkip ? scanLimit : Math.min(limitOf(options), scanLimit);
+      return scanRows(ns.session, range, { limit, reverse, at, signal }, method === 'keys');
     },
     checkBounds: ns.boundTypes && ((found) => ns.boundTypes?.checkRead(ns.session, options, options, found)),
     decode,
+    matches,
   });
 }
 
@@ -81,20 +93,26 @@ export interface Source<R extends { readonly key: Uint8Array }, T> {
   readonly prefix: Uint8Array;
   /** Validates the options, and returns their range, or undefined if it is empty. */
   range(): Range | undefined;
-  scan(range: Range, isDescending: boolean): AsyncIterable<Chunk<R>>;
+  /** No more than `scanLimit` rows will be used. */
+  scan(range: Range, isDescending: boolean, scanLimit: number): AsyncIterable<Chunk<R>>;
   /** Checks the types of the bounds after a chunk was read, whose first key is `found`, or for an empty range. */
   readonly checkBounds?: ((found: Uint8Array | undefined) => Promise<void> | undefined) | undefined;
   readonly decode: (row: R) => T | typeof SKIPPED;
+  /** It is apart from `decode`, so that `onUnreadable` does not swallow its errors. */
+  readonly matches?: ((item: T) => boolean) | undefined;
 }
 
-/** The results of one scan for a page, in the order of that scan. */
+/**
+ * The results of one scan for a page, in the order of that scan. The keys become cursors, which a user can read, so they are
+ * those of items unless the scan has a `scanLimit`.
+ */
 interface Taken<T> {
   readonly items: T[];
   /** It is 0 if no request was needed. */
   revision: number;
-  /** The key of the first item. */
+  /** The key of the first item. A scan that has a `scanLimit` and no item gives that of its first row. */
   first?: Uint8Array;
-  /** The key of the last item, unless nothing follows it. */
+  /** The key of the row that has ended the page, unless nothing follows it. */
   last?: Uint8Array;
 }
 
@@ -103,66 +121,87 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
   options: ScanOptions & SkipUnreadable,
   source: Source<R, T>,
 ): PagedListing<T> {
-  const { prefix, decode } = source;
+  const { prefix, decode, matches } = source;
+  function resultOf(pair: R): T | typeof SKIPPED {
+    const row = decodeOrSkip(session, decode, pair, options);
+    return row === SKIPPED || matches === undefined || matches(row) ? row : SKIPPED;
+  }
   async function* read(): AsyncGenerator<T, void, undefined> {
     const range = source.range();
     let remaining = limitOf(options);
     if (range === undefined) return await source.checkBounds?.(undefined);
     if (remaining === 0) return;
-    for await (const { pairs } of source.scan(range, options.reverse ?? false)) {
+    for await (const { pairs } of source.scan(range, options.reverse ?? false, Infinity)) {
       const checking = source.checkBounds?.(pairs[0]?.key);
       if (checking !== undefined) await checking;
       for (const pair of pairs) {
-        const row = decodeOrSkip(session, decode, pair, options);
+        const row = resultOf(pair);
         if (row === SKIPPED) continue;
         yield row;
         if (--remaining === 0) return;
       }
     }
   }
-  async function take(range: Range | undefined, isDescending: boolean): Promise<Taken<T>> {
+  /** With `looksAhead`, a full page has a `last` only if another result follows it. */
+  async function take(range: Range | undefined, isDescending: boolean, scanLimit = Infinity, looksAhead = false): Promise<Taken<T>> {
     const limit = limitOf(options);
     const taken: Taken<T> = { items: [], revision: 0 };
     if (range === undefined) await source.checkBounds?.(undefined);
     if (range === undefined || limit === 0) return taken;
-    for await (const { pairs, revision, more } of source.scan(range, isDescending)) {
+    const { items } = taken;
+    let scanned = 0;
+    let lastOfPage: Uint8Array | undefined;
+    for await (const { pairs, revision, more } of source.scan(range, isDescending, scanLimit)) {
       const checking = source.checkBounds?.(pairs[0]?.key);
       if (checking !== undefined) await checking;
       taken.revision = revision;
       for (const pair of pairs) {
-        const row = decodeOrSkip(session, decode, pair, options);
-        if (row === SKIPPED) continue;
-        taken.first ??= pair.key;
-        if (taken.items.push(row) === limit) return more || pair !== pairs.at(-1) ? { ...taken, last: pair.key } : taken;
+        if (++scanned === 1 && scanLimit !== Infinity) taken.first = pair.key;
+        const row = resultOf(pair);
+        if (row !== SKIPPED) {
+          if (lastOfPage !== undefined) return { ...taken, last: lastOfPage };
+          if (items.push(row) === 1) taken.first = pair.key;
+        }
+        if (items.length < limit && scanned < scanLimit) continue;
+        if (!looksAhead) return more || pair !== pairs.at(-1) ? { ...taken, last: pair.key } : taken;
+        lastOfPage ??= pair.key;
       }
     }
     return taken;
   }
-  async function pageAt(whole: Range | undefined, position: Position | undefined): Promise<Page<T>> {
+  async function pageAt(whole: Range | undefined, position: Position | undefined, scanLimit: number): Promise<Page<T>> {
     const { reverse = false, at } = options;
     const { border, isPrevious = false } = position ?? {};
     const isDescending = isPrevious ? !reverse : reverse;
-    const { items, revision, first, last } = await take(
-      isDescending ? narrow(whole, undefined, border) : narrow(whole, border),
-      isDescending,
-    );
-    if (isPrevious && first === undefined) return pageAt(whole, undefined);
+    const range = isDescending ? narrow(whole, undefined, border) : narrow(whole, border);
+    // If only records that do not match came before the first page, its `previous` would lead to the same page again.
+    const looksAhead = isPrevious && matches !== undefined && scanLimit === Infinity;
+    const { items, revision, first, last } = await take(range, isDescending, scanLimit, looksAhead);
+    if (isPrevious && first === undefined) return pageAt(whole, undefined, scanLimit);
     // An empty range needs no request, but its page has a revision too.
     const readAt = revision || (at === undefined ? await currentRevision(session, prefix, options) : checkRevision(at));
     const [start, end] = isPrevious ? [last && borderPast(last, isDescending), first] : [border, last];
     const page = { items: isPrevious ? items.reverse() : items, revision: readAt, cursor: end && nextCursor(end, prefix, reverse) };
     return start === undefined ? page : { ...page, previous: previousCursor(start, prefix, reverse) };
   }
-  async function page(cursor: string | null | undefined): Promise<Page<T>> {
+  async function page(cursor: string | null | undefined, pageOptions: PageOptions): Promise<Page<T>> {
+    const scanLimit = scanLimitOf(pageOptions);
     const whole = source.range();
     if (limitOf(options) === 0) throw new TypeError('page: the limit of the listing must be at least 1');
-    return pageAt(whole, positionOf(cursor, prefix, options.reverse ?? false));
+    return pageAt(whole, positionOf(cursor, prefix, options.reverse ?? false), scanLimit);
   }
   return {
     [Symbol.asyncIterator]: read,
     toArray: () => session.accept(async () => (await take(source.range(), options.reverse ?? false)).items),
-    page: (cursor) => session.accept(() => page(cursor)),
+    page: (cursor, pageOptions = {}) => session.accept(() => page(cursor, pageOptions)),
   };
+}
+
+function scanLimitOf(options: PageOptions): number {
+  const { scanLimit = Infinity } = checkOptions('page', options, { scanLimit: true });
+  if (scanLimit !== Infinity && !(Number.isInteger(scanLimit) && scanLimit > 0))
+    throw new TypeError(`scanLimit: expected a positive integer, got ${String(scanLimit)}`);
+  return scanLimit;
 }
 
 async function currentRevision(session: Session, prefix: Uint8Array, call: Call): Promise<number> {

@@ -69,6 +69,14 @@ function toVersion2(variant: string, rewrite: ((value: string) => string) | unde
 export const PAGE_ROWS: RowsOf<PagedListing<unknown>, 'toArray'> = {
   page: [
     row('read', async (records, call) => expect((await records.list({ limit: 2, ...call }).page()).items, PAIRS.slice(0, 2)), LISTING),
+    row(
+      'read',
+      async (records, call) => {
+        const listing = records.list({ where: (value) => value !== 'value0', ...call });
+        expect((await listing.page(undefined, { scanLimit: 2 })).items, [PAIRS[1]]);
+      },
+      { ...LISTING, variant: 'with a filter' },
+    ),
     {
       variant: 'backward',
       kind: 'read',
@@ -93,7 +101,13 @@ export const PAGE_ROWS: RowsOf<PagedListing<unknown>, 'toArray'> = {
 
 export const INDEX_ROWS: RowsOf<Index<string, string, string>> = {
   find: [row('read', async ({ by }, call) => expect(await by.value.find('value1', call), PAIRS[1]), LISTING)],
-  list: [row('read', async ({ by }, call) => expect((await by.length.list(call).page()).items, PAIRS), LISTING)],
+  list: [
+    row('read', async ({ by }, call) => expect((await by.length.list(call).page()).items, PAIRS), LISTING),
+    row('read', async ({ by }, call) => expect(await by.length.list({ where: (_, id) => id === 'id2', ...call }).toArray(), [PAIRS[2]]), {
+      ...LISTING,
+      variant: 'with a filter',
+    }),
+  ],
   count: [row('read', async ({ by }, call) => expect(await by.length.count(call), PAIRS.length), LISTING)],
   clear: [row('write', ({ by }, call) => by.value.clear({ lt: 'value2' }, call), { ...LISTING, errors: ['conflict'] })],
 };
