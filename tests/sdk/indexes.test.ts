@@ -53,6 +53,16 @@ test('against etcd, indexes are built, kept, repaired and read serializably, and
   const sparse = users.by.tag.list({ key: 'A', limit: 1, where: ({ email }) => email === '99@' });
   const bounded = await sparse.page(undefined, { scanLimit: 100 });
   assert.deepEqual([bounded.items, (await sparse.page(bounded.cursor)).items[0]?.[0]], [[], '99']);
+  const payments = indexed(kv.space('payments/', json<number>()), {
+    version: 1,
+    indexes: { cents: { key: (cents) => cents, sum: 'number' } },
+  });
+  await payments.migrate();
+  await payments.setMany([
+    ['a', 5],
+    ['b', 7, { ttl: '1h' }],
+  ]);
+  assert.deepEqual(await payments.by.cents.totals({ groupBy: 0 }), [{ key: [], count: 2, sum: 12 }]);
 
   // Both find the tag free before either writes.
   const [bothHaveRead, attempts] = [Promise.withResolvers<void>(), [] as string[]];

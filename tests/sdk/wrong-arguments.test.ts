@@ -42,10 +42,10 @@ const NARROWS = /^(key|prefix|gte?|lte?|ifRevision)$/;
 /** The mistakes that a call accepts, by a pattern of their descriptions, each with the reason. */
 const ACCEPTED: readonly (readonly [RegExp, string])[] = [
   [/^(?!\w+\.clear).*\(0\.(gte?|lte?): undefined/, 'A read takes it for an open end, as on the first page of a listing.'],
-  [/Index\.\w+\(0(\.key|\.prefix)?: (a number|a bigint|true|an array|a date)/, 'It is a valid index key, which matches no record.'],
-  [/Index\.(\w+\(0\.gte?|clear\(0\.lte?): (a number|a bigint|true|a date)/, 'No record lies in that range, in any spelling.'],
+  [/Index(Sums)?\.\w+\(0(\.key|\.prefix)?: (a number|a bigint|true|an array|a date)/, 'It is a valid index key, which matches no record.'],
+  [/Index(Sums)?\.(\w+\(0\.gte?|clear\(0\.lte?): (a number|a bigint|true|a date)/, 'No record lies in that range, in any spelling.'],
   [/[(.]tls: null/, 'It counts as absent, as false does.'],
-  [/Index\.\w+\(0\.(gte?|lte?): an array/, 'An array of one string is the same index key as that string.'],
+  [/Index(Sums)?\.\w+\(0\.(gte?|lte?): an array/, 'An array of one string is the same index key as that string.'],
   [/^(sessionStore|keyv DistroKeyv.constructor|unstorage distroDriver)\(.*prefix: undefined/, 'The prefix has a documented default.'],
   [/tls\.key: undefined/, 'This option selects no records.'],
   [/^Store\.queue\(2\.steps: undefined/, 'Only one overload requires it.'],

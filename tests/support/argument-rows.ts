@@ -84,7 +84,13 @@ export async function createWorld(stack: AsyncDisposableStack): Promise<World> {
 
 async function typedRows(stack: AsyncDisposableStack, kv: distrokv.Store, endpoint: string): Promise<Record<string, Row>> {
   const space = kv.space('space/', text);
-  const definition = { version: 1, indexes: { value: { key: (value: string) => value } } };
+  const definition = {
+    version: 1,
+    indexes: {
+      value: { key: (value: string) => value },
+      size: { key: (value: string): [string, number] => [value, value.length], sum: 'number' as const },
+    },
+  };
   const table = distrokv.indexed(kv.space('table/', text), definition);
   await table.migrate();
   await Promise.all([space.set('kept', 'a'), table.set('kept', 'kept')]);
@@ -149,6 +155,7 @@ async function typedRows(stack: AsyncDisposableStack, kv: distrokv.Store, endpoi
     }),
     ...on('IndexedSpace', table, { migrate: [{}], verify: [{}], transaction: [async () => undefined, {}] }),
     ...on('Index', table.by.value, { find: ['a', {}], list: [{}], count: [{}], clear: [{ gte: 'x' }, {}] }),
+    ...on('IndexSums', table.by.size, { sum: [{}], totals: [{ groupBy: 1 }] }),
     ...within('TransactionIndex', (use) => table.transaction(async (tx) => use(tx.by.value)), { find: ['a'], list: [{}] }),
     ...on('testing ', testing, { memoryStore: [{}], memoryCluster: [1] }),
     ...on('testing MemoryStore', memory, { untilIdle: [{}] }),

@@ -14,6 +14,7 @@ declare const link: StandardSchemaV1<{ url: string }, { url: URL }>;
 declare const untyped: StandardSchemaV1<unknown, Task>;
 const [space, due] = [kv.space('tasks/', json(schema)), new Date()];
 const tasks = indexed(space, { version: 1, indexes: { due: { key: (task) => [task.status, task.due], unique: true } } });
+const sizes = indexed(space, { version: 1, indexes: { a: { key: (task) => [task.status, task.due, task.title.length], sum: 'bigint' } } }).by.a;
 const flows = kv.queue('flows', text, { steps: true, messages: { rating: json<number>(), note: text } });`.split('\n');
 
 /** Each row is a statement, and a part of the compiler's error, if it must have one. */
@@ -41,6 +42,13 @@ const ROWS: readonly (readonly [code: string, error?: string])[] = [
   ['tasks.list({ where: (task) => task.titel });', 'titel'],
   ['tasks.list({ where: async () => true });', 'Promise'],
   ['tasks.keys({ where: () => true });', "'where'"],
+  ['tasks.by.due.sum();', "'sum'"],
+  ['indexed(space, { version: 1, indexes: { a: { key: (task) => [task.title, task.due.getTime()] } } }).by.a.sum();', "'sum'"],
+  ["indexed(space, { version: 1, indexes: { a: { key: (task) => [task.title, task.due], sum: 'number' } } }).by.a.sum();", "'sum'"],
+  ["indexed(space, { version: 1, indexes: { a: { keys: () => [1], sum: 'number' } } });", 'sum'],
+  ["sizes.sum({ prefix: ['open'], lt: ['open', due] }) satisfies Promise<bigint>;"],
+  ["sizes.totals({ groupBy: 2 }) satisfies Promise<{ key: [Task['status'], number]; sum: bigint }[]>;"],
+  ["sizes.sum({ lte: ['open'] });", "'lte'"],
   ["tasks.by.due.clear({ key: ['open', 'today'] });", 'Date'],
   ["tasks.set('a', { title: '', due });"],
   ["kv.space('tasks/', cbor(schema)).set('a', { title: '', due });"],

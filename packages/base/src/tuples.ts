@@ -132,6 +132,21 @@ export function readTuple(bytes: Uint8Array): Part[] {
   return parts;
 }
 
+/** Returns the offset after the part at `offset`, without decoding a string or a number. */
+export function skipTuplePart(bytes: Uint8Array, offset: number): number {
+  const code = bytes[offset] as number;
+  if (code === DOUBLE) return offset + 9;
+  if (code !== TEXT && code !== BYTES) return readPart(bytes, code, offset + 1).end;
+  let end = offset + 1;
+  while (end < bytes.length && (bytes[end] !== 0 || bytes[end + 1] === 0xff)) end++;
+  return end + 1;
+}
+
+/** Decodes the part at `offset`. */
+export function tuplePartAt(bytes: Uint8Array, offset: number): Part {
+  return readPart(bytes, bytes[offset] as number, offset + 1).part;
+}
+
 interface DecodedPart {
   readonly part: Part;
   /** The offset of the next part. */
@@ -161,10 +176,10 @@ function readEscaped(bytes: Uint8Array, code: number, offset: number): DecodedPa
 }
 
 function readDouble(bytes: Uint8Array, offset: number): DecodedPart {
-  const isNegative = (bytes[offset] ?? 0) < 0x80;
-  const plain = bytes.slice(offset, offset + 8).map((byte, i) => byte ^ (isNegative ? 0xff : i === 0 ? 0x80 : 0));
-  if (plain.length < 8) throw new TypeError('a number in the tuple is truncated');
-  return { part: new DataView(plain.buffer).getFloat64(0), end: offset + 8 };
+  if (offset + 8 > bytes.length) throw new TypeError('a number in the tuple is truncated');
+  const isNegative = (bytes[offset] as number) < 0x80;
+  for (let i = 0; i < 8; i++) double.setUint8(i, (bytes[offset + i] as number) ^ (isNegative ? 0xff : i === 0 ? 0x80 : 0));
+  return { part: double.getFloat64(0), end: offset + 8 };
 }
 
 function readInteger(bytes: Uint8Array, offset: number, length: number, isNegative: boolean): DecodedPart {

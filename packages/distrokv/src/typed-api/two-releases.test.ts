@@ -7,7 +7,18 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { utf8 } from '@distrokv/base';
-import { type Index, type IndexDefinition, type IndexedOptions, KvError, type Live, indexed, json, rollBack, strict } from '@distrokv/kv';
+import {
+  type Index,
+  type IndexDefinition,
+  type IndexSums,
+  type IndexedOptions,
+  KvError,
+  type Live,
+  indexed,
+  json,
+  rollBack,
+  strict,
+} from '@distrokv/kv';
 import { z } from 'zod';
 import { type Account, type Accounts, RECORD_CALLS, emailOf, loggedIn } from '../test-support/record-calls.ts';
 import { type Fixture, setUp } from '../test-support/store-fixture.ts';
@@ -85,6 +96,7 @@ const DIFFERENCES: Record<Exclude<keyof Definition, 'indexes'> | keyof IndexDefi
     'an added unique index': adding({ key: (person) => person.phone, unique: true }),
     'a dropped unique index': { version: 2, indexes: { email, role, sku } },
   },
+  sum: { 'an added index with amounts': adding({ key: (person) => [person.role, person.logins], sum: 'number' }) },
   rewrite: {
     'a rewrite': {
       version: 2,
@@ -337,16 +349,26 @@ class Trial {
       const index = (accounts.by as Record<string, unknown>)[name] as AnyIndex;
       const isInUse = name in INDEXES ? name in this.#second.indexes : readsAll;
       const ids = Map.groupBy(
-        [...stored].flatMap(([id, person]) => keysOf(definition, person).map((key) => [id, key] as const)),
+        [...stored].flatMap(([id, person]) => keysOf(definition, person).map((key) => [id, JSON.stringify(key)] as const)),
         ([, key]) => key,
       );
       const groups = [...ids];
+      if (definition.sum !== undefined) await this.#addUp(name, index as AnyIndex & IndexSums<unknown>, [...stored.values()], isInUse);
       for (const [key, pairs] of new Set([...groups.slice(0, 2), ...groups.slice(-2)]))
         for (const [method, lookUp] of Object.entries(LOOKUPS)) {
-          const result = lookUp && (await this.#attempt(`by.${name}.${method}`, () => lookUp(index, key, idsOf(pairs)), isInUse));
+          const result =
+            lookUp && (await this.#attempt(`by.${name}.${method}`, () => lookUp(index, JSON.parse(key), idsOf(pairs)), isInUse));
           if (result !== null && result !== REJECTED && !isDeepStrictEqual(...result)) this.faults.add(`by.${name}.${method} is wrong`);
         }
     }
+  }
+
+  /** The amounts are the logins. */
+  async #addUp(name: string, index: IndexSums<unknown>, people: readonly Person[], isInUse: boolean): Promise<void> {
+    const sum = people.reduce((all, { logins }) => all + logins, 0);
+    const result = await this.#attempt(`by.${name}.sum`, () => Promise.all([index.sum(), index.totals({ groupBy: 0 })]), isInUse);
+    if (result !== REJECTED && !isDeepStrictEqual(result, [sum, [{ key: [], count: people.length, sum }]]))
+      this.faults.add(`by.${name}.sum is wrong`);
   }
 
   async #readLiveMap({ live, release }: Process, stored: ReadonlyMap<string, Person>): Promise<void> {

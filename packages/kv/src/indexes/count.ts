@@ -56,7 +56,12 @@ async function countIfNoneExpires(session: Session, range: Range, call: Call): P
 }
 
 /** An unreadable record counts, as it does in a plain space. */
-function isStale<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, { key, value: id }: Stored, record: Stored | undefined): boolean {
+export function isStale<V, K>(
+  table: Table<V, K>,
+  index: DeclaredIndex<V>,
+  { key, value: id }: Stored,
+  record: Stored | undefined,
+): boolean {
   try {
     return record === undefined || !index.has(decodeBorrowed(table.values, record.value), id, key);
   } catch {

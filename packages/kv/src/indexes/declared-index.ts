@@ -1,5 +1,5 @@
 // One index as this process declares it. It translates values and bounds into the keys of entries (../../FORMAT.md).
-import { concatBytes, crc32Pure, messageOf, prefixEnd, utf8, writeTuple } from '@distrokv/base';
+import { concatBytes, crc32Pure, is, messageOf, prefixEnd, utf8, writeTuple } from '@distrokv/base';
 import { type TuplePart, afterTuples } from '../codecs/tuple.ts';
 import { isDate } from '../date.ts';
 import { type Range, narrow, prefixRange } from '../key-range.ts';
@@ -20,6 +20,8 @@ export type IndexBounds = { readonly key?: unknown } & Bounds<unknown>;
 
 export const INDEX_BOUND_OPTIONS: OptionNames<IndexBounds> = { key: true, ...BOUND_OPTIONS };
 
+const DEFINITION_OPTIONS = { key: true, keys: true, unique: true, sum: is.optional(is.oneOf('number', 'bigint')) } as const;
+
 export function entriesPrefix(allEntries: Uint8Array, name: string): Uint8Array {
   return concatBytes([allEntries, utf8(`${name}/`)]);
 }
@@ -27,6 +29,8 @@ export function entriesPrefix(allEntries: Uint8Array, name: string): Uint8Array 
 export class DeclaredIndex<V> {
   readonly name: string;
   readonly isUnique: boolean;
+  /** The type of a sum, if the last part of the key is an amount. */
+  readonly sumType: 'number' | 'bigint' | undefined;
   readonly prefix: Uint8Array;
   readonly boundTypes: BoundTypes;
   readonly #definition: IndexDefinition<V>;
@@ -34,11 +38,14 @@ export class DeclaredIndex<V> {
   constructor(name: string, definition: IndexDefinition<V>, allEntries: Uint8Array) {
     if (!NAME.test(name))
       throw new TypeError(`indexed: the name of an index must be letters, digits, _ and -, got ${JSON.stringify(name)}`);
-    const { key, keys, unique = false } = checkOptions(`index ${name}`, definition, { key: true, keys: true, unique: true });
+    const { key, keys, unique = false, sum } = checkOptions(`index ${name}`, definition, DEFINITION_OPTIONS);
     if (typeof (key ?? keys) !== 'function' || (key !== undefined && keys !== undefined))
       throw new TypeError(`index ${name}: expected either a function key or a function keys`);
     if (typeof unique !== 'boolean') throw new TypeError(`index ${name}: expected unique to be true or false, got ${typeof unique}`);
+    if (sum !== undefined && key === undefined)
+      throw new TypeError(`index ${name}: sum needs a function key, because the equal keys of a function keys share one entry`);
     this.name = name;
+    this.sumType = sum;
     this.isUnique = unique;
     this.prefix = entriesPrefix(allEntries, name);
     this.boundTypes = new BoundTypes({ prefix: this.prefix, label: () => `index ${name}`, partsOf, range: (bounds) => this.range(bounds) });
@@ -58,10 +65,20 @@ export class DeclaredIndex<V> {
   /** Returns whether `entriesOf` would include `entry`, which must start with the prefix. Every read asks this for each row. */
   has(value: V, id: Uint8Array, entry: Uint8Array): boolean {
     const start = this.prefix.length;
-    const end = this.isUnique ? entry.length : entry.length - id.length - 1;
+    const end = this.keyEndIn(entry, id);
     if (!this.isUnique && !(entry[end] === SEPARATOR && occursAt(id, entry, end + 1))) return false;
     for (const tuple of this.#tuplesOf(value)) if (start + tuple.length === end && occursAt(tuple, entry, start)) return true;
     return false;
+  }
+
+  /** Returns the offset in `entry` at which its index key ends. */
+  keyEndIn(entry: Uint8Array, id: Uint8Array): number {
+    return this.isUnique ? entry.length : entry.length - id.length - 1;
+  }
+
+  /** Returns whether the key of a record ends in a date, which its entry does not show. */
+  endsInDate(value: V): boolean {
+    return isDate([this.#definition.key?.(value)].flat().at(-1));
   }
 
   /** Returns the start of the entries with this key, which in a unique index is the whole entry. */
@@ -136,7 +153,7 @@ function partOf(part: unknown): TuplePart {
   return part.getTime();
 }
 
-function occursAt(part: ArrayLike<number>, bytes: Uint8Array, offset: number): boolean {
+export function occursAt(part: ArrayLike<number>, bytes: Uint8Array, offset: number): boolean {
   for (let i = 0; i < part.length; i++) if (bytes[offset + i] !== part[i]) return false;
   return true;
 }

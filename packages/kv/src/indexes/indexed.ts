@@ -14,7 +14,8 @@ import type { DeclaredIndex } from './declared-index.ts';
 import { migrate } from './migrate.ts';
 import { find, list } from './reads.ts';
 import { Table, rejectIncrement } from './table.ts';
-import type { Index, IndexDefinition, IndexKey, IndexedOptions, IndexedSpace, MigrateOptions } from './types.ts';
+import { sum, totals } from './totals.ts';
+import type { Index, IndexDefinition, IndexKey, IndexSums, IndexedOptions, IndexedSpace, MigrateOptions } from './types.ts';
 import { update } from './update.ts';
 import { verify } from './verify.ts';
 import { clear, remove, set, setMany, touch } from './writes.ts';
@@ -26,6 +27,7 @@ type Definition<V> =
       readonly key: (value: V) => IndexKey | readonly (TuplePart | Date)[] | null | undefined;
       readonly keys?: never;
       readonly unique?: boolean | undefined;
+      readonly sum?: 'number' | 'bigint' | undefined;
     };
 
 /**
@@ -63,17 +65,19 @@ export function indexed<V, K, I extends Readonly<Record<string, IndexDefinition<
 ): IndexedSpace<V, K, I> {
   const table = new Table(namespaceOf(space), options);
   const { session } = table;
-  const handleOf = (index: DeclaredIndex<V>): Index<V, K, unknown> => ({
+  const handleOf = (index: DeclaredIndex<V>): Index<V, K, unknown> & IndexSums<unknown, number | bigint> => ({
     find: (key, options) => find(table, index, key, options),
     list: (options = {}) => list(table, index, options),
     count: (options = {}) => session.accept(() => count(table, index, options)),
+    sum: (options = {}) => session.accept(() => sum(table, index, options)),
+    totals: (options) => session.accept(() => totals(table, index, options) as Promise<never[]>),
     clear: (bounds, options = {}) => session.accept(() => clearByIndex(table, index, bounds, options)),
   });
   const migrateWith = (options: MigrateOptions = {}): Promise<unknown> => session.accept(() => migrate(table, options));
   const result: IndexedSpace<V, K, I> = {
     // A transaction gives its handle `by` if the namespace is a table.
     ...(createSpace(table) as Space<V, K> & Pick<IndexedSpace<V, K, I>, 'transaction'>),
-    by: Object.fromEntries(table.indexes.map((index) => [index.name, handleOf(index)])) as IndexedSpace<V, K, I>['by'],
+    by: Object.fromEntries(table.indexes.map((index) => [index.name, handleOf(index)])) as unknown as IndexedSpace<V, K, I>['by'],
     set: (key, value, options = {}) => session.accept(() => set(table, key, value, options)),
     setMany: (pairs, options = {}) => session.accept(() => setMany(table, pairs, options)),
     update: (key, change, options = {}) => session.accept(() => update(table, key, change, options)),

@@ -3,7 +3,18 @@ import type { Call, Guard } from '../call.ts';
 import type { Codec } from '../codecs/codec.ts';
 import type { TuplePart } from '../codecs/tuple.ts';
 import type { KvError } from '../errors.ts';
-import type { Bounds, Filter, IncrementOptions, ListOptions, PagedListing, Prefix, SkipUnreadable, Space, Transaction } from '../space.ts';
+import type {
+  Bounds,
+  Filter,
+  IncrementOptions,
+  KeyPrefix,
+  ListOptions,
+  PagedListing,
+  Prefix,
+  SkipUnreadable,
+  Space,
+  Transaction,
+} from '../space.ts';
 
 /** The key of an index: one part of a {@link tuple}, or several. Keys sort like tuples. A `Date` is the same part as its `getTime()`. */
 export type IndexKey = TuplePart | Date | readonly [TuplePart | Date, ...(TuplePart | Date)[]];
@@ -24,11 +35,19 @@ export type IndexDefinition<V> = {
       /** Returns the key of the record, or nothing to leave it out of the index. */
       readonly key: (value: V) => IndexKey | null | undefined;
       readonly keys?: never;
+      /**
+       * Declares that the last part of the key is an amount, and gives the index the methods of {@link IndexSums}, whose sums have
+       * this type. It changes nothing that is stored.
+       *
+       * @defaultValue the index cannot be added up
+       */
+      readonly sum?: 'number' | 'bigint' | undefined;
     }
   | {
       /** Returns any number of keys. */
       readonly keys: (value: V) => readonly IndexKey[] | ReadonlySet<IndexKey> | null | undefined;
       readonly key?: never;
+      readonly sum?: never;
     }
 );
 
@@ -64,7 +83,7 @@ export interface IndexedOptions<V, I> {
  */
 export interface IndexedSpace<V, K, I, In = never> extends Space<V, K, In> {
   /** The indexes, by name. */
-  readonly by: { readonly [N in keyof I]: Index<V, K, KeyOf<I[N]>> };
+  readonly by: { readonly [N in keyof I]: Index<V, K, KeyOf<I[N]>> & SumsOf<I[N]> };
   /** Changes nothing, and returns an error for each record that would make the migration fail. `Stub` lets a stub return nothing. */
   migrate<Stub = false>(options: { readonly dryRun: true } & MigrateOptions): Promise<Stub extends false ? DryRunResult : void>;
   /**
@@ -164,6 +183,82 @@ export interface Index<V, K, X> {
    */
   clear(bounds: { readonly key?: X } & Bounds<X>, options?: Guard): Promise<number>;
 }
+
+/**
+ * The further methods of an index whose definition has `sum`. They add up the last parts of its keys, exactly and at one revision,
+ * in a time that grows with their number.
+ *
+ * @typeParam X - The type of the index keys.
+ * @typeParam S - The type of a sum.
+ * @example
+ * ```ts
+ * import { indexed, json } from 'distrokv';
+ *
+ * const sales = indexed(kv.space('sales/', json<{ month: string; cents: number }>()), {
+ *   version: 1,
+ *   indexes: { revenue: { key: (sale) => [sale.month, sale.cents], sum: 'number' } },
+ * });
+ * await sales.migrate();
+ * await sales.set('1', { month: '2030-01', cents: 900 });
+ * await sales.by.revenue.sum({ gte: ['2030-01'], lt: ['2031-01'] }); // 900
+ * await sales.by.revenue.totals({ groupBy: 1 }); // [{ key: ['2030-01'], count: 1, sum: 900 }]
+ * ```
+ */
+export interface IndexSums<X, S = number> {
+  /**
+   * Returns the sum of the amounts within the bounds, which is zero if there are none.
+   *
+   * @throws {@link KvError} `unreadable` if an amount is neither a safe integer nor a `bigint`, or `too-large` if the sum is of the
+   * type `number` and no safe integer.
+   */
+  sum(options?: SumOptions<X>): Promise<S>;
+  /** Returns the count and the sum of each group of index keys whose first `groupBy` parts are equal, in the order of the index. */
+  totals<N extends number>(options: { readonly groupBy: N } & SumOptions<X>): Promise<Total<FirstParts<X, N>, S>[]>;
+}
+
+/**
+ * Options for {@link IndexSums}. A bound may leave out the last parts of a key. There is no `key`, `gt` or `lte`, because they
+ * compare whole keys: `lte: ['2030-12']` would omit all of December.
+ */
+export interface SumOptions<X> extends Pick<Bounds<X>, 'prefix'>, Call {
+  /** Only index keys from this one on. */
+  readonly gte?: KeyPrefix<X> | undefined;
+  /** Only index keys before this one. */
+  readonly lt?: KeyPrefix<X> | undefined;
+  /**
+   * The revision to read at.
+   *
+   * @defaultValue the current revision
+   */
+  readonly at?: number | undefined;
+}
+
+/** One group of {@link IndexSums.totals}. */
+export interface Total<G, S = number> {
+  /** The parts that its index keys share. A date is given as its Unix time in milliseconds. */
+  readonly key: G;
+  /** The number of its records. */
+  readonly count: number;
+  /** The sum of their amounts. */
+  readonly sum: S;
+}
+
+/** An index whose key is known to end in something else than an amount, such as a date, gets no methods. */
+type SumsOf<D> = D extends { readonly sum: infer S extends 'number' | 'bigint' }
+  ? [LastPart<KeyOf<D>>] extends [number | bigint]
+    ? IndexSums<KeyOf<D>, S extends 'bigint' ? bigint : number>
+    : unknown
+  : unknown;
+
+type LastPart<X> = X extends readonly [...unknown[], infer P] ? P : X extends readonly unknown[] ? number : X;
+
+type FirstParts<X, N, Taken extends unknown[] = []> = number extends N
+  ? TuplePart[]
+  : Taken['length'] extends N
+    ? Taken
+    : X extends readonly [infer P, ...infer Rest]
+      ? FirstParts<Rest, N, [...Taken, P extends TuplePart ? P : number]>
+      : TuplePart[];
 
 /** Options for {@link IndexedSpace.migrate}. An unreadable record that is skipped is neither indexed nor rewritten. */
 export interface MigrateOptions extends SkipUnreadable, Call {

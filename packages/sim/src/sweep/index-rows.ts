@@ -1,6 +1,7 @@
 // The rows for pages, and for the calls that an indexed space implements itself.
 import {
   type Index,
+  type IndexSums,
   type IndexedSpace,
   KvError,
   type PagedListing,
@@ -16,7 +17,7 @@ import { APP, type Row, type RowsOf, type Scene, expect, mark, marksUnder } from
 
 const INDEXES = {
   value: { key: (value: string): string => value, unique: true },
-  length: { key: (value: string): number => value.length },
+  length: { key: (value: string): number => value.length, sum: 'number' },
 } as const;
 const PAIRS = range(3).map((i): [string, string] => [`id${i}`, `value${i}`]);
 
@@ -99,7 +100,7 @@ export const PAGE_ROWS: RowsOf<PagedListing<unknown>, 'toArray'> = {
   ],
 };
 
-export const INDEX_ROWS: RowsOf<Index<string, string, string>> = {
+export const INDEX_ROWS: RowsOf<Index<string, string, string> & IndexSums<number>> = {
   find: [row('read', async ({ by }, call) => expect(await by.value.find('value1', call), PAIRS[1]), LISTING)],
   list: [
     row('read', async ({ by }, call) => expect((await by.length.list(call).page()).items, PAIRS), LISTING),
@@ -109,6 +110,10 @@ export const INDEX_ROWS: RowsOf<Index<string, string, string>> = {
     }),
   ],
   count: [row('read', async ({ by }, call) => expect(await by.length.count(call), PAIRS.length), LISTING)],
+  sum: [row('read', async ({ by }, call) => expect(await by.length.sum(call), 18), LISTING)],
+  totals: [
+    row('read', async ({ by }, call) => expect(await by.length.totals({ groupBy: 0, ...call }), [{ key: [], count: 3, sum: 18 }]), LISTING),
+  ],
   clear: [row('write', ({ by }, call) => by.value.clear({ lt: 'value2' }, call), { ...LISTING, errors: ['conflict'] })],
 };
 
