@@ -57,6 +57,9 @@ const layersByPackage = {
   ],
 };
 
+/** The index.ts of `kv` leaves this codec out, so that only its users load the library. */
+const CBOR_ENTRY = '@distrokv/kv/cbor';
+
 const SIMULATOR = /^@distrokv\/sim(\/|$)/;
 
 /** For the packages that run members on simulated machines: each entry point of the simulator, and who may import it. */
@@ -115,6 +118,7 @@ function checkImport(specifier, file, allowed, layers = []) {
   if (specifier.startsWith('node:')) return undefined; // .oxlintrc.json restricts these.
   const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/');
   if (!allowed.includes(name)) return 'is not a dependency of the package';
+  if (specifier === CBOR_ENTRY) return undefined;
   return name.startsWith('@distrokv/') && specifier !== name ? "bypasses the package's index.ts" : undefined;
 }
 

@@ -138,6 +138,7 @@ for (const name of packages) {
       assert.deepEqual(Object.keys(manifest.exports), [
         '.',
         ...(name === 'sim' ? ['./cluster', './world', './loads', './bursts'] : []),
+        ...(name === 'kv' ? ['./cbor'] : []),
         './package.json',
       ]);
       assert.ok(manifest.files.includes('dist') && manifest.files.includes('src'));

@@ -63,6 +63,19 @@ test('against etcd, indexes are built, kept, repaired and read serializably, and
     ['b', 7, { ttl: '1h' }],
   ]);
   assert.deepEqual(await payments.by.cents.totals({ groupBy: 0 }), [{ key: [], count: 2, sum: 12 }]);
+  const records = [
+    'records',
+    'payments/',
+    '--index',
+    'cents',
+    '--gte',
+    '6',
+    '--command-timeout',
+    '60s',
+    '--endpoints',
+    etcd.endpoints.join(),
+  ];
+  assert.equal((await promisify(execFile)(process.execPath, [distrokv, ...records])).stdout, '{"key":"b","indexKey":[7],"value":7}\n');
 
   // Both find the tag free before either writes.
   const [bothHaveRead, attempts] = [Promise.withResolvers<void>(), [] as string[]];

@@ -139,7 +139,7 @@ async function dropAll(table: AnyTable): Promise<void> {
   await table.store(view, { ...view.state, dropping: [] }, {});
 }
 
-function tableOf(store: Store, prefix: Uint8Array): AnyTable | undefined {
+export function tableOf(store: Store, prefix: Uint8Array): AnyTable | undefined {
   if (prefix.at(-1) !== 0x2f || !isGuardable(prefix)) return undefined;
   return new Table(namespaceOf(store.space(prefix, bytes, bytes)), { version: 1, indexes: {} });
 }

@@ -35,7 +35,8 @@ const levelOf = (path: string): string => fs.readFileSync(join(path, 'VERSION'),
 /** A command line for each command that has the flag, in an order in which they succeed. */
 const LINES =
   `put b 2; get b; del b; increment n; txn; export; import -; index list; du; status; status --memory; endpoint status --cluster;
-  endpoint health; endpoint hashkv; lease grant 60; lease list; lease timetolive LEASE; lease keep-alive LEASE --once; lease revoke LEASE;
+  records q/; endpoint health; endpoint hashkv; lease grant 60; lease list; lease timetolive LEASE; lease keep-alive LEASE --once;
+  lease revoke LEASE;
   lock name true; alarm list; alarm disarm; compaction; purge; snapshot save FILE; user add root:secret; user get root; user list; role add root;
   role add r; role get r; role list; role grant-permission r read a; role revoke-permission r a; user add u:secret; user grant-role u r;
   user revoke-role u r; user passwd u --interactive=false; rate-limit set u 5; rate-limit list; rate-limit remove u;

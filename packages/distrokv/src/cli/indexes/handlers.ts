@@ -10,7 +10,7 @@ import { renderTable } from '../output/table.ts';
 import { jsonText, safe } from '../queue/print.ts';
 
 export function runList(host: Host, globals: Globals, prefix: string): Promise<void> {
-  return withStore(host, globals, async (kv, format) => {
+  return withFormatAndStore(host, globals, async (kv, format) => {
     const spaces: IndexedSpaceStatus[] = [];
     for await (const space of listIndexedSpaces(kv, utf8(prefix))) spaces.push(space);
     if (format === 'json') return host.stdout.write(`${jsonText({ spaces: spaces.map(toJson) })}\n`);
@@ -25,7 +25,7 @@ export function runList(host: Host, globals: Globals, prefix: string): Promise<v
 }
 
 export function runRollback(host: Host, globals: Globals, prefix: string): Promise<void> {
-  return withStore(host, globals, async (kv, format) => {
+  return withFormatAndStore(host, globals, async (kv, format) => {
     const result = await rollBack(kv, utf8(prefix));
     if (format === 'json') return host.stdout.write(`${jsonText(toJson(result))}\n`);
     const left = result.indexes.length === 0 ? 'It has no indexes.' : `Its indexes are ${indexesText(result)}.`;
@@ -34,13 +34,17 @@ export function runRollback(host: Host, globals: Globals, prefix: string): Promi
   });
 }
 
-async function withStore(host: Host, globals: Globals, work: (kv: Store, format: string) => Promise<void>): Promise<void> {
+async function withFormatAndStore(host: Host, globals: Globals, work: (kv: Store, format: string) => Promise<void>): Promise<void> {
   const format = globals.format ?? defaultFormat(host);
   if (format === 'fields' || format === 'protobuf') throw usage(`index has no ${format} format: use -w simple, table or json`);
+  await withStore(globals, (kv) => work(kv, format));
+}
+
+export async function withStore(globals: Globals, work: (kv: Store) => Promise<void>): Promise<void> {
   await using client = createClient(await readConnection(globals));
   try {
     await using kv = await connect(client);
-    await work(kv, format);
+    await work(kv);
   } catch (error) {
     // For the client's errors, the program has advice that names flags.
     throw error instanceof KvError && error.cause instanceof ClientError ? error.cause : error;

@@ -46,6 +46,7 @@ export const LINES: Readonly<Record<string, readonly (Line | string)[] | string>
   watch: [{ words: 'watch app/key --rev 1', runsUntil: 'original' }],
   export: ['export app/'],
   import: [{ words: 'import -', stdin: '{"key":"app/absent","value":"1"}\n' }],
+  records: ['records people/ --codec text', { words: 'records people/ --index email --codec text', needs: 'an index' }],
   'index list': [varying('index list')],
   'index rollback': [{ words: 'index rollback people/', needs: 'an index' }],
   'lease grant': ['lease grant 600'],
