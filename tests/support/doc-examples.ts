@@ -28,7 +28,7 @@ const compilerOptions = {
   exactOptionalPropertyTypes: true,
   module: 'nodenext',
   target: 'es2023',
-  lib: ['es2023', 'esnext.disposable'],
+  lib: ['es2023', 'esnext.disposable', 'esnext.temporal'],
   types: ['node'],
   skipLibCheck: true,
 };

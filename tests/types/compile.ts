@@ -18,7 +18,7 @@ const options = {
   module: 'nodenext',
   moduleDetection: 'force',
   target: 'es2023',
-  lib: ['es2023', 'esnext.disposable'],
+  lib: ['es2023', 'esnext.disposable', 'esnext.temporal'],
   types: ['node'],
   checkJs: true,
   skipLibCheck: true,

@@ -49,6 +49,12 @@ const ROWS: readonly (readonly [code: string, error?: string])[] = [
   ["sizes.sum({ prefix: ['open'], lt: ['open', due] }) satisfies Promise<bigint>;"],
   ["sizes.totals({ groupBy: 2 }) satisfies Promise<{ key: [Task['status'], number]; sum: bigint }[]>;"],
   ["sizes.sum({ lte: ['open'] });", "'lte'"],
+  ["kv.set('a', '', { ttl: Temporal.Now.zonedDateTimeISO() });", 'ZonedDateTime'],
+  ["kv.lock('a', { wait: Temporal.Now.instant() });", 'Instant'],
+  [
+    "indexed(space, { version: 1, indexes: { a: { key: (task) => Temporal.Instant.from(task.title), sum: 'number' } } }).by.a.sum();",
+    "'sum'",
+  ],
   ["tasks.by.due.clear({ key: ['open', 'today'] });", 'Date'],
   ["tasks.set('a', { title: '', due });"],
   ["kv.space('tasks/', cbor(schema)).set('a', { title: '', due });"],

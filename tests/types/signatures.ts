@@ -26,6 +26,8 @@ const NAMED_KINDS: Readonly<Record<string, Kind>> = {
   ReadonlyMap: 'handle',
   Record: 'options',
   StandardSchemaV1: 'handle',
+  TemporalDuration: 'handle',
+  TemporalInstant: 'handle',
   Uint8Array: 'handle',
 };
 const NODE_KINDS: Readonly<Record<string, Kind>> = {

@@ -19,7 +19,7 @@ export async function untilIdle({ host }: TestEnvironment, stores: readonly Stor
   const deadlineMs = host.clock.monotonicMs() + toPositiveMs(timeout, 'untilIdle: timeout');
   for (let active = await findActiveJob(stores); active !== undefined; active = await findActiveJob(stores)) {
     if (host.clock.monotonicMs() >= deadlineMs)
-      throw new KvError('cancelled', `untilIdle: ${active} is still due or running after ${timeout}`);
+      throw new KvError('cancelled', `untilIdle: ${active} is still due or running after ${String(timeout)}`);
     await host.timers.sleep(POLL_MS);
   }
 }

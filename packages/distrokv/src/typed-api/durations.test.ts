@@ -51,7 +51,7 @@ test('a long duration works, or is rejected at the call', { timeout: 120_000 }, 
   for (const duration of LONG) {
     const kv = await connect(server.endpoint, { connectTimeout: duration, requestTimeout: duration });
     for (const [name, use] of Object.entries(USES))
-      await check(duration, name.split(' ')[1] ?? '', () => use(kv, `${name} ${duration}`, duration));
+      await check(duration, name.split(' ')[1] ?? '', () => use(kv, `${name} ${String(duration)}`, duration));
     await kv.close({ timeout: duration });
   }
   for (const option of ['connectTimeout', 'requestTimeout'])
@@ -61,7 +61,7 @@ test('a long duration works, or is rejected at the call', { timeout: 120_000 }, 
 test('the durations of open work, or are rejected', { timeout: 120_000 }, async () => {
   for (const history of ['0s', '1ms', ...LONG] as const)
     await check(history, 'history', async () => {
-      await using kv = await open(join(directory, history), { history });
+      await using kv = await open(join(directory, String(history)), { history });
       await kv.set('a', '');
     });
   const members = { a: `http://127.0.0.1:${await reservePort()}` };

@@ -1,6 +1,7 @@
 // An order-preserving codec for composite keys: encoded tuples sort by their first part, then by their second, and so
 // on.
 import { concatBytes, readTuple, writeTuple } from '@distrokv/base';
+import { notAKeyPart, temporalTypeOf } from '../temporal.ts';
 import type { Codec } from './codec.ts';
 
 /** The types that a part of a {@link tuple} key can have. */
@@ -43,5 +44,11 @@ export function afterTuples(key: Uint8Array): Uint8Array {
 
 function encode(parts: readonly TuplePart[]): Uint8Array {
   if (!Array.isArray(parts)) throw new TypeError('a tuple key must be an array');
-  return Uint8Array.from(writeTuple(parts));
+  try {
+    return Uint8Array.from(writeTuple(parts));
+  } catch (error) {
+    // Even an instant would be read back as a number.
+    const type = parts.map(temporalTypeOf).find((each) => each !== undefined);
+    throw type === undefined ? error : notAKeyPart(type);
+  }
 }

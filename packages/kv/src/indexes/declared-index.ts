@@ -1,13 +1,14 @@
 // One index as this process declares it. It translates values and bounds into the keys of entries (../../FORMAT.md).
 import { concatBytes, crc32Pure, is, messageOf, prefixEnd, utf8, writeTuple } from '@distrokv/base';
 import { type TuplePart, afterTuples } from '../codecs/tuple.ts';
-import { isDate } from '../date.ts';
+import { isTime, timeMsOf } from '../date.ts';
 import { type Range, narrow, prefixRange } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import { synchronous } from '../promises.ts';
 import type { Bounds } from '../space.ts';
 import { BoundTypes } from '../spaces/bound-types.ts';
 import { BOUND_OPTIONS } from '../spaces/namespace.ts';
+import { notAKeyPart, temporalTypeOf } from '../temporal.ts';
 import type { IndexDefinition, IndexKey } from './types.ts';
 
 const NAME = /^[\w-]+$/;
@@ -78,7 +79,7 @@ export class DeclaredIndex<V> {
 
   /** Returns whether the key of a record ends in a date, which its entry does not show. */
   endsInDate(value: V): boolean {
-    return isDate([this.#definition.key?.(value)].flat().at(-1));
+    return isTime([this.#definition.key?.(value)].flat().at(-1));
   }
 
   /** Returns the start of the entries with this key, which in a unique index is the whole entry. */
@@ -148,9 +149,15 @@ function partsOf(key: unknown): TuplePart[] {
 
 /** A date is stored as its Unix time. Unlike the keys of a space, those of an index are never decoded, so nothing is lost. */
 function partOf(part: unknown): TuplePart {
-  if (!isDate(part)) return part as TuplePart;
-  if (Number.isNaN(part.getTime())) throw new TypeError('the date is invalid');
-  return part.getTime();
+  if (typeof part !== 'object') return part as TuplePart;
+  if (isTime(part)) {
+    const ms = timeMsOf(part);
+    if (Number.isNaN(ms)) throw new TypeError('the date is invalid');
+    return ms;
+  }
+  const type = temporalTypeOf(part);
+  if (type !== undefined) throw notAKeyPart(type);
+  return part as TuplePart;
 }
 
 export function occursAt(part: ArrayLike<number>, bytes: Uint8Array, offset: number): boolean {

@@ -5,6 +5,7 @@
 // write compares its revision, so a process learns of a new index before it could damage it. The server refuses
 // a write that does not (proto/src/recipes/index-guard.ts). ../../FORMAT.md has the keys.
 import type { TuplePart } from '../codecs/tuple.ts';
+import type { Time } from '../date.ts';
 import type { Space } from '../space.ts';
 import { createSpace } from '../spaces/create-space.ts';
 import { namespaceOf, registerSpace } from '../spaces/namespace.ts';
@@ -24,7 +25,7 @@ import { clear, remove, set, setMany, touch } from './writes.ts';
 type Definition<V> =
   | Exclude<IndexDefinition<V>, { readonly keys?: never }>
   | {
-      readonly key: (value: V) => IndexKey | readonly (TuplePart | Date)[] | null | undefined;
+      readonly key: (value: V) => IndexKey | readonly (TuplePart | Time)[] | null | undefined;
       readonly keys?: never;
       readonly unique?: boolean | undefined;
       readonly sum?: 'number' | 'bigint' | undefined;

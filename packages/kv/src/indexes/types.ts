@@ -2,6 +2,7 @@
 import type { Call, Guard } from '../call.ts';
 import type { Codec } from '../codecs/codec.ts';
 import type { TuplePart } from '../codecs/tuple.ts';
+import type { Time } from '../date.ts';
 import type { KvError } from '../errors.ts';
 import type {
   Bounds,
@@ -16,8 +17,11 @@ import type {
   Transaction,
 } from '../space.ts';
 
-/** The key of an index: one part of a {@link tuple}, or several. Keys sort like tuples. A `Date` is the same part as its `getTime()`. */
-export type IndexKey = TuplePart | Date | readonly [TuplePart | Date, ...(TuplePart | Date)[]];
+/**
+ * The key of an index: one part of a {@link tuple}, or several. Keys sort like tuples. A `Date` is the same part as its `getTime()`,
+ * and so is a `Temporal.Instant`, which keeps its order to the microsecond.
+ */
+export type IndexKey = TuplePart | Time | readonly [TuplePart | Time, ...(TuplePart | Time)[]];
 
 /**
  * How to compute the keys of a record in one index. The function gets the value as it will be read. It must depend on nothing

@@ -3,14 +3,12 @@
 // A call is normally a single increment. One that is likely to be denied reads the counter first, so that a flood of
 // denied calls writes nothing. The increment alone decides whether a call is allowed. Both happen in the line of the key
 // (`order/key-order.ts`), so concurrent calls share them, and no later write can come between them.
-import { is } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { isCreatedAt, remove } from '../coordination/txn-builders.ts';
 import { addToCounter } from '../counter.ts';
-import type { Duration } from '../duration.ts';
+import { type Duration, toMs } from '../duration.ts';
 import { throwAfterEffect } from '../errors.ts';
-import { isDate } from '../date.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
@@ -67,7 +65,7 @@ const DUE_MS = 1;
 const MAX_FULL_NAMES = 10_000;
 const RATE_LIMIT_OPTIONS: OptionNames<RateLimitOptions> = {
   limit: true,
-  window: is.accepting("a duration such as '1m'", (value) => !isDate(value)),
+  window: true,
   cost: true,
   signal: true,
 };
@@ -76,6 +74,8 @@ export async function rateLimit(root: Namespace<string, string>, name: string, o
   const { limit, window, cost = 1, signal } = checkOptions('rateLimit', options, RATE_LIMIT_OPTIONS);
   checkCount('limit', limit);
   checkCount('cost', cost);
+  // An expiry could also be a point in time.
+  toMs(window, 'window');
   const { session } = root;
   const [key, charge] = [root.encodeKey(name), { limit, cost, expiry: toExpiry(window, 'wall', 'window') }];
   const run = (calls: readonly ChargeCall[], shared: Call): Promise<void> => chargeAll(session, name, key, calls, shared);

@@ -1,5 +1,6 @@
 // The error with which a handler puts a job off.
 import { shareAcrossBundles } from '@distrokv/base';
+import type { Time } from '../date.ts';
 import type { Duration } from '../duration.ts';
 import { dueTimeMs } from './send.ts';
 
@@ -19,14 +20,14 @@ import { dueTimeMs } from './send.ts';
  */
 export class PostponeError extends Error {
   /** The job does not start again before this time has passed, or before this date. */
-  readonly delay: Duration | Date;
+  readonly delay: Duration | Time;
 
   static {
     shareAcrossBundles(this, 'PostponeError');
   }
 
   /** @throws `TypeError` if `delay` is neither a duration nor a valid date. */
-  constructor(delay: Duration | Date) {
+  constructor(delay: Duration | Time) {
     super(`the job was postponed (${String(delay)})`);
     dueTimeMs(delay, 0);
     this.name = 'PostponeError';

@@ -1,6 +1,7 @@
 // The options `attempts`, `backoff` and `timeout`, which a worker has for its jobs, and a step for itself.
 import type { JobKey } from '@distrokv/queue-store';
 import { toMs } from '../duration.ts';
+import { temporalTypeOf } from '../temporal.ts';
 import type { StepOptions } from './step-types.ts';
 
 const DEFAULT_ATTEMPTS = 5;
@@ -18,7 +19,7 @@ export function toRetryPolicy(method: string, { attempts, backoff, timeout }: St
     throw new TypeError(`${method}: attempts must be a positive integer, got ${String(attempts)}`);
   if (backoff !== undefined && typeof backoff !== 'function')
     throw new TypeError(`${method}: backoff must be a function that returns a duration, such as () => '10s'`);
-  if (timeout !== undefined && typeof timeout !== 'string')
+  if (timeout !== undefined && typeof timeout !== 'string' && temporalTypeOf(timeout) === undefined)
     throw new TypeError(`${method}: timeout must be a duration, such as '30s', got ${typeof timeout}`);
   const timeoutMs = timeout === undefined ? undefined : toMs(timeout, 'timeout');
   if (timeoutMs === 0) throw new TypeError(`${method}: timeout must be greater than zero`);

@@ -1,4 +1,5 @@
 // Checks the arguments of a new step. Each function throws a TypeError, before the step has had an effect.
+import type { Time } from '../date.ts';
 import type { Duration } from '../duration.ts';
 import { checkOptions } from '../options.ts';
 import { codecOfMessage } from './messages.ts';
@@ -13,8 +14,8 @@ export function checkStepOptions(options: StepOptions = {}): RetryPolicy {
   return toRetryPolicy('its options', checkOptions('its options', options, { attempts: true, backoff: true, timeout: true }));
 }
 
-export function checkWaitTimeout(method: string, options: { readonly timeout: Duration | Date } | undefined): Duration | Date {
-  const { timeout } = checkOptions<{ readonly timeout?: Duration | Date }>(method, options ?? {}, { timeout: true });
+export function checkWaitTimeout(method: string, options: { readonly timeout: Duration | Time } | undefined): Duration | Time {
+  const { timeout } = checkOptions<{ readonly timeout?: Duration | Time }>(method, options ?? {}, { timeout: true });
   if (timeout === undefined) throw new TypeError("it needs a timeout, such as { timeout: '7d' }");
   return timeout;
 }

@@ -2,6 +2,7 @@
 // All of its contents are visible, so two values can be compared without knowing any class.
 import { equalBytes } from '@distrokv/base';
 import { isDate } from '../../date.ts';
+import { temporalTypeOf } from '../../temporal.ts';
 import { type Path, isRecord } from '../fields.ts';
 import { hasPrivateState } from '../hidden-state.ts';
 
@@ -53,6 +54,8 @@ export function findDifference(written: unknown, read: unknown, compareOther?: C
   if (typeof written !== 'object' || tagOf(written) !== tagOf(read)) return [];
   const [a, b] = [partsOf(written), partsOf(read)];
   if (a === undefined && compareOther !== undefined && !isAtom(written)) return compareOther(written, read);
+  // `cbor` reads these without a schema.
+  if (temporalTypeOf(written) !== undefined) return JSON.stringify(written) === JSON.stringify(read) ? undefined : [];
   if (a === undefined || b === undefined) return isAtom(read) && isSameAtom(written, read) ? undefined : [];
   if (Array.isArray(a) && a.length !== b['length']) return [];
   for (const name of namesOf(a)) {
