@@ -161,3 +161,39 @@ test('neither the parent of a backup, the directory of a timeline nor a link tha
     await assert.rejects(run('second', 'b', { to: join(path, target), restore: true }), { code: 'refused', message: /cannot be read/ });
   assert.deepEqual(await run('second', 'b', { to: join(path, 'new/shop'), restore: true }), ['b']);
 });
+
+test('a directory that was restored from a snapshot is used once', async (t) => {
+  const { path, run } = hostOf(t);
+  await run('earlier', 'given up');
+  {
+    await using kv = await open(join(path, 'seed'));
+    await kv.set('seed', '');
+    await kv.saveSnapshot(join(path, 'seed.db'));
+  }
+  await outputOf(new Distrokv(['snapshot', 'restore', join(path, 'seed.db'), '--data-dir', join(path, 'first')]));
+  fs.cpSync(join(path, 'first'), join(path, 'second'), { recursive: true });
+  assert.deepEqual(await run('first', 'a'), ['a', 'seed']);
+  assert.deepEqual(await run('second', 'b'), ['a', 'b', 'seed']);
+});
+
+for (const shared of [false, true])
+  test(`a replaced store gives up its locks, and its directory takes no write, with shared: ${shared}`, async (t) => {
+    const { path, to, run } = hostOf(t);
+    const directory = join(path, 'old');
+    const old = await open(directory, { shared, backup: { to, restore: true }, onWarning: () => {} });
+    const stores = shared ? [old, await open(directory, { shared })] : [old];
+    const locks = await Promise.all(stores.map((kv, i) => kv.lock(`locks/${i}`, { ttl: '1h' })));
+    await old.set('a', '');
+    await run('new');
+    for (const kv of stores) await assert.rejects(kv.set('b', ''), { code: 'replaced' });
+    while (!locks.every(({ signal }) => signal.aborted)) await sleep(10);
+    await Promise.all(stores.map((kv) => kv.close()));
+
+    await assert.rejects(open(directory, { shared }), { code: 'replaced', message: /SUPERSEDED/ });
+    {
+      await using reader = await open(directory, { readOnly: true });
+      assert.equal(await reader.get('a'), '');
+    }
+    await run('old');
+    await (await open(directory)).close();
+  });

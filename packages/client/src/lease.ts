@@ -1,5 +1,6 @@
 // A lease with automatic keep-alive. It is renewed through any available member each time a third of its TTL has
 // elapsed. Its signal aborts when the lease has expired or may have expired, so the holder can stop relying on it.
+import { messageOf } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { allowManyListeners } from '@distrokv/env';
 import { ClientError } from './errors.ts';
@@ -67,6 +68,7 @@ export async function grantLease(
   { ttl = DEFAULT_TTL_SECONDS, id, signal }: LeaseOptions,
   cancelGrant: AbortSignal | undefined = signal,
 ): Promise<Lease> {
+  pool.leasesEnd?.throwIfAborted();
   const call = cancelGrant ? { signal: cancelGrant } : {};
   const hasNewId = id === undefined || id === 0n;
   const requestedMs = pool.clock.monotonicMs();
@@ -108,7 +110,7 @@ async function keepAlive(
   lost: AbortController,
   stopSignal: AbortSignal | undefined,
 ): Promise<void> {
-  using linked = new LinkedSignal(lost.signal, stopSignal, pool.closed);
+  using linked = new LinkedSignal(lost.signal, stopSignal, pool.closed, pool.leasesEnd);
   const done = linked.signal;
   const nowMs = (): number => pool.clock.monotonicMs();
   const ttlMs = ttl * 1000;
@@ -119,6 +121,7 @@ async function keepAlive(
   for (;;) {
     await sleep(pool.timers, Math.min(waitMs, Math.max(0, expiresMs - nowMs())), done);
     if (pool.isClosed) lost.abort(new ClientError('lost', 'the client was closed, so the lease is no longer renewed'));
+    if (pool.leasesEnd?.aborted === true) lost.abort(new ClientError('lost', messageOf(pool.leasesEnd.reason)));
     if (done.aborted) return;
     const startedMs = nowMs();
     if (startedMs >= expiresMs) return lost.abort(new ClientError('lost', `no server renewed the lease within its TTL of ${ttl} s`));

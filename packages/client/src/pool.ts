@@ -96,6 +96,12 @@ export interface PoolOptions {
    */
   readonly leaseId?: () => bigint;
   /**
+   * Aborts when the server can no longer vouch for any lease. The leases are then lost at once, and new ones fail with its reason.
+   *
+   * @internal
+   */
+  readonly leasesEnd?: AbortSignal | undefined;
+  /**
    * Whether a read that fails for lack of a leader is repeated with the password in place of a token. A login needs a
    * quorum, so members accept the password for their diagnostic methods.
    *
@@ -247,6 +253,10 @@ export class Pool implements Dispatcher, Disposable {
 
   get canLoseResponses(): boolean {
     return this.#options.canLoseResponses ?? true;
+  }
+
+  get leasesEnd(): AbortSignal | undefined {
+    return this.#options.leasesEnd;
   }
 
   get sharesBuffers(): boolean {

@@ -17,7 +17,7 @@ export type { Terms } from './common/terms.ts';
 export type { ServerErrorCode } from './common/errors.ts';
 export type { OwnServer, RunningServer, StartOptions } from './running-server.ts';
 export type { TlsConfig } from './common/tls-files.ts';
-export { startHarnessedServer, startServer } from './start.ts';
+export { checkNotSuperseded, startHarnessedServer, startServer } from './start.ts';
 export { DEFAULT_MEMORY_BYTES, LEAST_MEMORY_BYTES } from './common/memory-budget.ts';
 export { ETCD_API_VERSION } from './api/handlers/maintenance.ts';
 export { Archive, type ArchiveOptions } from './operations/backup/archive.ts';

@@ -20,14 +20,17 @@ import type { Lineage } from './data-dir/new-history.ts';
 import { nextKeptPath } from './data-dir/set-aside.ts';
 import { beforeFirstStart } from './first-start.ts';
 import { Archive, callTimeoutMs } from './operations/backup/archive.ts';
-import { StaleDirectoryError } from './operations/backup/check-directory.ts';
+import { StaleDirectoryError, seedsIn } from './operations/backup/check-directory.ts';
 import { RefusedTargetError, checkNoBackupBelow, hasEarlierBackup } from './operations/backup/check-target.ts';
 import { type RestorePlan, planRestore } from './operations/backup/restore-plan.ts';
-import { ReplacedError, claimRun } from './operations/backup/run-claims.ts';
+import { ReplacedError, claimRun, retryAfterClaim } from './operations/backup/run-claims.ts';
+import type { RunOptions } from './operations/backup/run.ts';
 import { type Timeline, checkIsLatest, chooseAmong, highestRevision, listTimelines } from './operations/backup/timelines.ts';
 import type { OwnServer, StartOptions } from './running-server.ts';
 
 const PROGRESS_MS = 10_000;
+
+type RestoredOptions = StartOptions & Pick<RunOptions, 'knownTimelines'>;
 
 interface Latest {
   readonly plan: RestorePlan;
@@ -39,17 +42,21 @@ export async function startRestoring(
   options: StartOptions,
   backup: BackupSettings,
   isFirstStart: boolean,
-  start: (options: StartOptions) => Promise<OwnServer>,
+  start: (options: RestoredOptions) => Promise<OwnServer>,
 ): Promise<OwnServer> {
   const restore = new Restore(options, backup);
-  const restored = { ...options, config: { ...options.config, backup: { ...backup, isRestored: true } } };
+  const restored = (): RestoredOptions => ({
+    ...options,
+    knownTimelines: restore.timelines,
+    config: { ...options.config, backup: { ...backup, isRestored: true } },
+  });
   const progress = options.env.timers.every(PROGRESS_MS, () => restore.reportProgress());
   try {
-    if (isFirstStart && (await beforeFirstStart(options, () => restore.intoEmptyDirectory())) === true) return await start(restored);
+    if (isFirstStart && (await beforeFirstStart(options, () => restore.intoEmptyDirectory())) === true) return await start(restored());
     return await start(options).catch(async (error: unknown) => {
       if (!(error instanceof StaleDirectoryError)) throw error;
       await restore.overStaleDirectory();
-      return start(restored);
+      return start(restored());
     });
   } finally {
     progress.cancel();
@@ -57,6 +64,8 @@ export async function startRestoring(
 }
 
 class Restore {
+  /** The latest listing of the target. */
+  timelines: readonly Timeline[] = [];
   readonly #options: StartOptions;
   readonly #backup: BackupSettings;
   readonly #archive: Archive;
@@ -145,15 +154,19 @@ class Restore {
     // What this replays does not count toward the time without writes.
     await this.#staged.catchUp(archive, before.plan.cluster);
     const run = await claimRun(this.#options.env, archive, before.timelines);
-
-    const { plan, timelines } = await this.#planLatest();
-    let index = plan.cluster === before.plan.cluster ? await this.#catchUpFully(plan.cluster) : -1;
-    // Another start has come in between, or the log has a gap.
-    if (index < plan.end.index) {
-      await this.#download(plan);
-      index = await this.#catchUpFully(plan.cluster);
-    }
-    return { plan, timelines, lineage: { origin: 'restore', parent: { id: plan.cluster, index }, run } };
+    let staged: string | undefined = before.plan.cluster;
+    return retryAfterClaim(this.#options.env, async () => {
+      const { plan, timelines } = await this.#planLatest();
+      let index = plan.cluster === staged ? await this.#catchUpFully(plan.cluster) : -1;
+      // Another start has come in between, or the log has a gap.
+      if (index < plan.end.index) {
+        staged = undefined;
+        await this.#download(plan);
+        staged = plan.cluster;
+        index = await this.#catchUpFully(plan.cluster);
+      }
+      return { plan, timelines, lineage: { origin: 'restore', parent: { id: plan.cluster, index }, run, seeds: seedsIn(timelines) } };
+    });
   }
 
   async #download(plan: RestorePlan): Promise<void> {
@@ -174,7 +187,7 @@ class Restore {
 
   async #planLatest(): Promise<Latest> {
     const archive = this.#archive;
-    const timelines = await listTimelines(archive);
+    const timelines = (this.timelines = await listTimelines(archive, this.timelines));
     const cluster = await chooseAmong(archive, timelines, Infinity);
     await checkIsLatest(archive, cluster, '--timeline');
     // A listing that overlaps a merge can show a gap, so a second one has to agree.

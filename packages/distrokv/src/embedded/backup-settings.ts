@@ -10,8 +10,13 @@ import type { BackupOptions } from './options.ts';
 const MAX_KEY_FILE_BYTES = 1 << 20;
 const NOTICE_CODES = { progress: 'open-waiting', 'set-aside': 'directory-set-aside', replaced: 'replaced' } as const;
 
-/** Throws a TypeError if the options are invalid, or a KvError if the key file is. */
-export async function backupSettings(env: Env, dataDirectory: string, options: BackupOptions): Promise<BackupSettings> {
+/** Throws a TypeError if the options are invalid, or a KvError if the key file is. It aborts `replaced` before it warns of a successor. */
+export async function backupSettings(
+  env: Env,
+  dataDirectory: string,
+  options: BackupOptions,
+  replaced: AbortController,
+): Promise<BackupSettings> {
   const names = { to: true, every: true, keep: true, keyFile: true, restore: true, wait: true } as const;
   const { to, every, keep, keyFile, restore = false, wait } = checkOptions('backup', options, names);
   if (typeof restore !== 'boolean') throw new TypeError(`backup.restore: expected true or false, got ${JSON.stringify(restore)}`);
@@ -26,7 +31,10 @@ export async function backupSettings(env: Env, dataDirectory: string, options: B
     keys: keyFile === undefined ? undefined : await readKeys(env, keyFile),
     restores: restore,
     waits: wait,
-    onNotice: ({ kind, message }) => warn(env, { code: NOTICE_CODES[kind], message, fields: { path: dataDirectory, to: place.title } }),
+    onNotice: ({ kind, message }) => {
+      if (kind === 'replaced') replaced.abort(new KvError('replaced', message, { reason: 'stopped' }));
+      warn(env, { code: NOTICE_CODES[kind], message, fields: { path: dataDirectory, to: place.title } });
+    },
     onFailure: ({ message, error, isAtStop }) =>
       warn(env, {
         code: isAtStop ? 'backup-incomplete' : 'backup-failed',

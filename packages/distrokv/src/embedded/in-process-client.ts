@@ -9,6 +9,8 @@ interface InProcessClientOptions {
   readonly env: Env;
   /** Whether the member has peers. Calls to a standalone member never time out, because only its disk can be slow. */
   readonly isClustered?: boolean;
+  /** Aborts when a later start has replaced the store. */
+  readonly leasesEnd?: AbortSignal | undefined;
 }
 
 /** The ID range for the keep-alive leases of a standalone member's own client. The upper four bytes spell "own_". */
@@ -20,13 +22,13 @@ export const SOLE_MEMBER_OPTIONS: { readonly requestTimeoutMs: number; readonly 
   canLoseResponses: false,
 };
 
-export function createInProcessClient(server: OwnServer, { name, env, isClustered = false }: InProcessClientOptions): Client {
+export function createInProcessClient(server: OwnServer, { name, env, isClustered = false, leasesEnd }: InProcessClientOptions): Client {
   const channelTo: typeof server.connect = (target) => server.connect(target);
   const standaloneOptions = {
     ...SOLE_MEMBER_OPTIONS,
     leaseId: () => FIRST_LOCAL_LEASE_ID + BigInt(env.random.uint32()),
   };
-  return createClient({ endpoints: [name], channelTo, env, sharesBuffers: true, ...(!isClustered && standaloneOptions) });
+  return createClient({ endpoints: [name], channelTo, env, leasesEnd, sharesBuffers: true, ...(!isClustered && standaloneOptions) });
 }
 
 /**

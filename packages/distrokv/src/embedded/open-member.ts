@@ -1,5 +1,5 @@
 // Starts an embedded member on a data directory and connects a store to it in-process, without a socket.
-import { FileWatch, createNodeEnv } from '@distrokv/env';
+import { FileWatch, allowManyListeners, createNodeEnv } from '@distrokv/env';
 import { type Store, storeOn, withOnWarning } from '@distrokv/kv';
 import { backupModeOf } from '@distrokv/server';
 import type { OpenOptions } from './options.ts';
@@ -17,10 +17,13 @@ export async function openMember(directory: string, options: OpenOptions): Promi
   const watch = FileWatch.of(withOnWarning(createNodeEnv({ isQuiet: true }), options.onWarning));
   const { env } = watch;
   const plain = await memberConfig(directory, options);
+  // The successor grants the locks anew, so their holders here must stop at once.
+  const replaced = new AbortController();
+  allowManyListeners(replaced.signal);
   const settings =
     options.backup === undefined
       ? undefined
-      : await (await import('./backup-settings.ts')).backupSettings(env, plain.dataDirectory, options.backup);
+      : await (await import('./backup-settings.ts')).backupSettings(env, plain.dataDirectory, options.backup, replaced);
   const { backup, checkComplete } = strictAtClose(settings);
   const config = { ...plain, backup, ...(backupModeOf(backup) === 'waits' && { requestTimeoutMs: TARGET_TIMEOUT_MS }) };
   const common = { env, ttlClock: options.ttlClock, limitRemedies: limitRemediesOf('open') };
@@ -32,11 +35,16 @@ export async function openMember(directory: string, options: OpenOptions): Promi
       return storeOn(client, { ...common, ...parts, close: hangs.guard(parts.close) });
     }
     if (options.shared === true) {
-      const { client, ...parts } = await (await import('./shared/open-shared.ts')).joinShared(env, config, options.signal);
+      const { client, ...parts } = await (await import('./shared/open-shared.ts')).joinShared(env, config, options.signal, replaced);
       return storeOn(client, { ...common, ...parts, close: hangs.guard((remainingMs) => parts.close(remainingMs).then(checkComplete)) });
     }
     const server = await startMember({ env, config }, options.signal);
-    const client = createInProcessClient(server, { name: directory, env, isClustered: options.cluster !== undefined });
+    const client = createInProcessClient(server, {
+      name: directory,
+      env,
+      isClustered: options.cluster !== undefined,
+      leasesEnd: replaced.signal,
+    });
     // If this fails, the leases expire.
     if (options.cluster === undefined) await revokeOrphanedLeases(server, client).catch(() => undefined);
     const finishBackup = backup && backupFinisher(env, server, backup);

@@ -23,6 +23,7 @@ const INTERNAL_POOL_OPTIONS = [
   'channelTo',
   'localServer',
   'leaseId',
+  'leasesEnd',
   'isDiagnostic',
   'waitsOutOutages',
   'canLoseResponses',

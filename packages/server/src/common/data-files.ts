@@ -39,6 +39,7 @@ export type DataFile =
   | 'damaged'
   | 'replaced-by-'
   | 'BACKED_UP'
+  | 'SUPERSEDED'
   | 'fixtures'
   | '.shared';
 
@@ -82,6 +83,8 @@ export const DATA_FILES: Readonly<Record<DataFile, Row>> = {
   'replaced-by-': { kind: 'set-aside' },
   // Only its presence matters, and only to a purge.
   BACKED_UP: { kind: 'other' },
+  // Only its presence matters. The next run removes it (`operations/backup/run.ts`).
+  SUPERSEDED: { kind: 'other' },
   fixtures: { kind: 'other' },
   '.shared': { kind: 'other' },
 };

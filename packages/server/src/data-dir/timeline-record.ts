@@ -34,6 +34,8 @@ export interface TimelineRecord {
   readonly parent?: { readonly id: string; readonly index: number } | undefined;
   /** For a store that restores itself, the only run that writes to this timeline (`operations/backup/run-claims.ts`). */
   readonly run?: string | undefined;
+  /** Set with `run`: the directories from elsewhere that this store's runs have begun on (`operations/backup/check-directory.ts`). */
+  readonly seeds?: readonly string[] | undefined;
   /** Set by a restore. It has no meaning once the log has an entry. */
   readonly raise?: RevisionRaise | undefined;
 }

@@ -32,7 +32,13 @@ export async function openReadOnly(outer: Env, path: string, options: OpenOption
   const obstacle = await findObstacle(path, 'keeps-level', 'use connect instead');
   if (obstacle) throw new KvError('refused', `cannot open the store: ${path} ${obstacle.reason}`);
   const limits = { memoryLimit, maxTxnOps, maxRequestBytes };
-  const visit = await StoreVisit.begin(outer, { path, use: 'keeps-level', limits, warn: (message) => outer.warn?.(message) });
+  const visit = await StoreVisit.begin(outer, {
+    path,
+    use: 'keeps-level',
+    readsOnly: true,
+    limits,
+    warn: (message) => outer.warn?.(message),
+  });
   const { env } = visit;
   const localServer: LocalServer = {
     connect: () => visit.connect(),

@@ -86,11 +86,11 @@ export class StoreVisit implements LocalServer {
   }
 }
 
-async function configOf({ path, use, limits = {} }: VisitOptions): Promise<ServerConfig> {
+async function configOf({ path, use, readsOnly = false, limits = {} }: VisitOptions): Promise<ServerConfig> {
   const { autoCompaction: _, ...ofOpen } = await memberConfig(path, limits);
   const config = { ...ofOpen, terms: { ...OPEN_TERMS, needsPeerPort: ': start the cluster, and use --endpoints instead of --data-dir' } };
   if (use === 'may-create') return config;
   const level = { holdsFeatureLevel: use === 'keeps-level', keepsRestoredHistory: true };
   // A server's alarm may be about a quota that this member does not know.
-  return { ...config, ...level, snapshotCatchUpEntries: KEPT_LOG_ENTRIES, autoDisarm: false };
+  return { ...config, ...level, snapshotCatchUpEntries: KEPT_LOG_ENTRIES, autoDisarm: false, servesOnlyReads: readsOnly };
 }

@@ -13,6 +13,8 @@ export type StoreUse = 'keeps-level' | 'may-raise-level' | 'may-create';
 export interface VisitOptions {
   readonly path: string;
   readonly use: StoreUse;
+  /** Whether the visitor is unable to write. */
+  readonly readsOnly?: boolean;
   /** They apply while the visitor runs the member. */
   readonly limits?: Pick<OpenOptions, 'maxRequestBytes' | 'maxTxnOps' | 'memoryLimit'>;
   /** Receives the warning that root could not give all its files to the store's user. */

@@ -8,6 +8,7 @@ import { BackupFixture } from '../../test-support/backup-fixture.ts';
 import { listTimelines } from './timelines.ts';
 import { readHead, writeHead } from './timeline-head.ts';
 import { Archive } from './archive.ts';
+import { DirectoryBackupTarget } from './directory-target.ts';
 
 const restores = true;
 const never = new Promise<never>(() => {});
@@ -186,4 +187,80 @@ test('a restore does not choose a rehearsal that production has outlasted', asyn
   await t.advance(1000);
   await t.stop();
   await assert.rejects(t.rebuild(), /contains backups of several clusters/);
+});
+
+for (const hasGoneOn of [false, true])
+  test(`a directory returns from another target, unless the first has gone on: ${hasGoneOn}`, async () => {
+    const t = new BackupFixture();
+    const other = new DirectoryBackupTarget(t.env, '/other');
+    for (const [key, place] of Object.entries({ a: t.target, b: t.target, c: other })) {
+      await t.launch({ restores, place });
+      await t.put(key);
+      await t.stop();
+    }
+    // The second of these has a higher number than the directory's run.
+    for (const name of hasGoneOn ? ['n2', 'n3'] : []) await t.launch({ restores }, name).then(() => t.stop(name));
+    if (hasGoneOn) return assert.rejects(t.launch({ restores }), /holds the backup of another store/);
+    await t.launch({ restores });
+    await t.stop();
+    assert.equal(await nextKeys(t), 'a,b,c');
+  });
+
+test('a start that has its claim outlasts a failure of each kind of call', async () => {
+  const t = new BackupFixture();
+  await t.launch({ restores });
+  await t.put('a');
+  let hasClaim = false;
+  const failed = new Set<string>();
+  const place = t.intercepted((call, name) => {
+    const kind = `${call} ${/runs|copy|segments/.exec(name)?.[0]}`;
+    if (hasClaim && !failed.has(kind) && failed.add(kind)) throw new Error('503');
+    hasClaim ||= kind === 'put runs';
+  });
+  assert.equal(await nextKeys(t, { place }), 'a');
+  assert.ok(failed.has('put copy'));
+});
+
+test('a seeded directory is set aside, also once the timeline that it began is gone', async () => {
+  const t = new BackupFixture();
+  await t.launch({}, 'n1', { backup: undefined });
+  await t.put('seed');
+  await t.stop();
+  t.members.machine('copy').disk.replace(t.members.machine('n1').disk.copy());
+  await t.launch({ restores });
+  await t.put('a');
+  await t.stop();
+  await t.launch({ restores }, 'n2').then(() => t.stop('n2'));
+  const earlier = await t.names(/^[0-9a-f]{32}/);
+  await nextKeys(t);
+  for (const name of earlier) await t.target.remove(name);
+  t.members.forgetCommittedLog();
+  await t.launch({ restores }, 'copy');
+  assert.equal(await t.keys('copy'), 'a,seed');
+  await t.stop('copy');
+});
+
+test('after its claim, a start reads only the head of each replaced timeline', async () => {
+  const t = new BackupFixture();
+  await t.launch({ restores }).then(() => t.stop());
+  const [{ id } = assert.fail()] = await listTimelines(t.target);
+  await t.launch({ restores }, 'n2').then(() => t.stop('n2'));
+  let calls = 0;
+  const counted = t.intercepted(
+    (call, name) => (calls = call === 'put' && name.startsWith('runs/') ? 0 : calls + Number(name.startsWith(id))),
+  );
+  await t.launch({ restores, place: { ...counted, directories: () => new Archive(t.target).directories() } }, 'n3');
+  // One read checks its key, and one belongs to retention.
+  assert.ok(calls <= 2, `${calls} calls`);
+  await t.stop('n3');
+});
+
+test('after a kill, the last acknowledged revision can be restored, and no later one', async () => {
+  const t = new BackupFixture();
+  await t.launch({ restores });
+  await t.put('a');
+  const revision = await t.put('b');
+  await t.stop('n1', 0);
+  assert.equal((await t.rebuild({ revision })).keys, 'a,b');
+  await assert.rejects(t.rebuild({ revision: revision + 1 }), new RegExp(`before revision ${revision + 1}`));
 });

@@ -2,12 +2,16 @@
 //
 // The directory may be a leftover of an earlier run, or a copy inside an image. Going on from it would take back the writes that
 // were acknowledged since. The start then sets it aside, and restores the backup (`restoring-start.ts`).
+//
+// A directory from elsewhere, such as a seeded or restored one, may begin a run once. Every later head names it as a seed, so that
+// its copies are recognized even when the timeline that it began has been pruned.
+import { hex } from '@distrokv/base';
 import type { Store } from '@distrokv/mvcc';
 import { ServerError } from '../../common/errors.ts';
 import { timelineOf } from '../../data-dir/timeline-record.ts';
 import { anotherStoreError, checkTarget } from './check-target.ts';
 import { ForkDetectedError, LogShipper, type LogShipperOptions } from './log-shipper.ts';
-import { listClaims } from './run-claims.ts';
+import { listClaims, seriesOf } from './run-claims.ts';
 import { type Timeline, isSuperseded, listTimelines } from './timelines.ts';
 
 /** The target has writes that the data directory lacks. */
@@ -24,7 +28,7 @@ export class StaleDirectoryError extends ServerError {
 export async function checkDirectory(options: LogShipperOptions): Promise<Timeline[]> {
   const { archive, store } = options;
   const record = timelineOf(store);
-  const timelines = await listTimelines(archive);
+  const timelines = await listTimelines(archive, options.knownTimelines);
   const own = timelines.find(({ id }) => id === record.id);
   const rivals = timelines.filter((each) => each !== own && !isSuperseded(each, timelines));
 
@@ -32,12 +36,17 @@ export async function checkDirectory(options: LogShipperOptions): Promise<Timeli
   const isKnown = own !== undefined || isUnused(store) || timelines.some(({ head }) => head?.parent?.id === record.id);
   if (record.id !== undefined && record.run === undefined && isKnown && rivals.some(({ head }) => head?.run !== undefined))
     throw new StaleDirectoryError(archive.title);
+  const seed = seedOf(store);
+  if (own === undefined && seed !== undefined && seedsIn(rivals).includes(seed)) throw new StaleDirectoryError(archive.title);
   await checkTarget(archive, record);
-  if (rivals.some((rival) => isLater(rival, store, own))) throw new StaleDirectoryError(archive.title);
 
-  // The numbers of runs say nothing across targets. A run that has not completed its base backup has at least left its claim.
-  if (record.run !== undefined && own === undefined && rivals.length > 0 && !(await listClaims(archive)).includes(record.run))
-    throw anotherStoreError(archive);
+  const { run, parent } = record;
+  if (run !== undefined && (await ranElsewhere(options, timelines))) {
+    // Its timeline has been pruned, or it has used another target. It may return from there if this one has not gone on meanwhile.
+    const comparable = rivals.filter(({ head }) => head?.run === undefined || seriesOf(head.run) === seriesOf(run));
+    if (rivals.some(({ id, end }) => id !== parent?.id || end.index > parent.index))
+      throw comparable.some((rival) => isLater(rival, store, own)) ? new StaleDirectoryError(archive.title) : anotherStoreError(archive);
+  } else if (rivals.some((rival) => isLater(rival, store, own))) throw new StaleDirectoryError(archive.title);
 
   // The directory may have been copied before its run ended.
   if (own !== undefined)
@@ -45,6 +54,25 @@ export async function checkDirectory(options: LogShipperOptions): Promise<Timeli
       throw error instanceof ForkDetectedError ? new StaleDirectoryError(archive.title) : error;
     });
   return timelines;
+}
+
+/** Whether the target shows nothing of the directory's last run. One that has not completed its base backup has left its claim. */
+export async function ranElsewhere({ archive, store }: LogShipperOptions, timelines: readonly Timeline[]): Promise<boolean> {
+  const { id, run } = timelineOf(store);
+  return run !== undefined && !timelines.some((each) => each.id === id) && !(await listClaims(archive)).includes(run);
+}
+
+/** Returns what all copies of this directory have in common, unless `isLater` can tell whether one has been used. */
+export function seedOf(store: Store): string | undefined {
+  const { id, raise } = timelineOf(store);
+  const { uuid } = store.cluster;
+  // An operator may go back to the same point of a backup twice.
+  if (id === undefined && (raise?.knownRevision ?? 0) > 0) return undefined;
+  return id ?? (uuid && hex(uuid));
+}
+
+export function seedsIn(timelines: readonly Timeline[]): string[] {
+  return [...new Set(timelines.flatMap(({ head }) => head?.seeds ?? []))];
 }
 
 /** Whether the store was created by a first start, and has no keys and no users yet. */

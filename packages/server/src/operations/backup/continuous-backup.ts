@@ -268,6 +268,7 @@ export class ContinuousBackup {
       logger.warn(`the last entries of the log are not in the backup${outlook}`, { reason });
       settings.onFailure?.({ message: messageIn(terms, error), error, isAtStop: true });
     };
+    if (this.#run?.replaced) await this.#run.noteReplaced(this.#run.replaced);
     if (this.#run?.replaced && this.#run.isServing) report(this.#run.replaced);
     else if (withinMs > 0 && position.index > 0) await this.#within(withinMs, this.#shipTail(position, hasFailed)).catch(report);
     this.#leaderState = undefined;
@@ -276,6 +277,7 @@ export class ContinuousBackup {
     this.#hurry?.resolve();
     // The base backup is the only task that still uses this member's files after its calls are aborted.
     await this.#running.get('base');
+    if (this.#run?.replaced) await this.#run.noteReplaced(this.#run.replaced);
     return reason;
   }
 
@@ -348,9 +350,8 @@ export class ContinuousBackup {
     const { env, logger, settings, store, terms, onFatal } = this.#options;
     if (error instanceof DetachedError || this.#leaderState === undefined) return;
     if (error instanceof ReplacedError) {
-      this.#run?.noteReplaced(error);
       // A deployment that its host is ending anyway has not failed.
-      return this.#isStopping ? undefined : onFatal(error);
+      return void this.#run?.noteReplaced(error).then(() => (this.#isStopping ? undefined : onFatal(error)));
     }
     if (error instanceof DamageError && error.part === 'raft' && store.members.length > 1) onFatal(error);
     // Its disk is not expected to last, so it would lose every further write.
@@ -444,7 +445,17 @@ export class ContinuousBackup {
     const { place, keys, restores } = settings;
     const archive = new Archive(place, { env, keys, allowsUnencrypted: true, timeoutMs: callTimeoutMs(place), signal });
     const run = this.#run?.name === undefined ? undefined : { name: this.#run.name, checkFence: this.#run.checkFence.bind(this.#run) };
-    return { env, archive, timeline: timelineIdOf(store), store, log, marks: this.#marks, restoresItself: restores === true, run };
+    return {
+      env,
+      archive,
+      timeline: timelineIdOf(store),
+      store,
+      log,
+      marks: this.#marks,
+      restoresItself: restores === true,
+      run,
+      knownTimelines: this.#run?.knownTimelines,
+    };
   }
 
   async #ensureAttached(): Promise<LogShipper> {

@@ -27,7 +27,7 @@ import { type Head, endOf, readHead, writeHead } from './timeline-head.ts';
 import type { ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { digestOf, encodeGroup, readSegment } from './segment.ts';
 import { timelineOf } from '../../data-dir/timeline-record.ts';
-import { isSuperseded, listTimelines, markPredecessors, relatedTimelines } from './timelines.ts';
+import { type Timeline, isSuperseded, listTimelines, markPredecessors, relatedTimelines } from './timelines.ts';
 import { type Position, hasWritesBetween } from './unshipped-writes.ts';
 
 /** The approximate size limit of a segment. */
@@ -58,6 +58,8 @@ export interface LogShipperOptions {
   readonly restoresItself: boolean;
   /** Set once such a store has begun its run. `checkFence` rejects unless that still has the highest claim. */
   readonly run?: { readonly name: string; readonly checkFence: (archive: Archive) => Promise<void> } | undefined;
+  /** What the start of the run has listed. See `listTimelines`. */
+  readonly knownTimelines?: readonly Timeline[] | undefined;
 }
 
 /** The newest base backup, from which the log continues without a gap. */
@@ -314,7 +316,7 @@ export class LogShipper {
     await run?.checkFence(archive);
     const previous = this.#head?.index === 0 ? undefined : this.#head;
     const head = await this.#headAt({ index: now.index, revision: now.revision, timeMs: now.confirmedMs }, previous);
-    if (this.#head?.index === 0) await markPredecessors(archive, timeline);
+    if (this.#head?.index === 0) await markPredecessors(archive, timeline, this.#options.knownTimelines);
     this.#head = head;
     await writeHead(archive, timeline, head);
     this.#written = head;
@@ -362,16 +364,18 @@ export class LogShipper {
   }
 
   async #headAt(end: Mark, previous: Head | undefined): Promise<Head> {
-    const { archive, timeline, store } = this.#options;
-    const { origin, parent } = timelineOf(store);
+    const { archive, timeline, store, knownTimelines } = this.#options;
+    const { origin, parent, seeds } = timelineOf(store);
     const restoresItself = this.#options.restoresItself || undefined;
-    const { follows, followsRevision } = previous ?? (await relatedTimelines(archive, timeline, parent?.id, restoresItself));
+    const { follows, followsRevision } =
+      previous ?? (await relatedTimelines(archive, timeline, parent?.id, restoresItself, knownTimelines));
     return {
       ...end,
       clockMs: this.clockMs,
       origin,
       parent,
       run: this.#options.run?.name,
+      seeds,
       follows,
       followsRevision,
       restoresItself,

@@ -78,7 +78,7 @@ export async function rebuildStore(options: RebuildOptions): Promise<RebuiltPoin
     if (!isDone || isShort)
       throw new ServerError(
         'corrupt',
-        `${archive.title} ends at revision ${revision}, earlier than its object names indicate: pass --position ${formatPosition(position)} to restore that state`,
+        `${archive.title} ends at revision ${revision}, ${end.revision < (moment.revision ?? 0) ? `before revision ${moment.revision}` : 'earlier than its object names indicate'}: pass --position ${formatPosition(position)} to restore that state`,
       );
     await engine.flush();
     const shortfall = [replayer.shortfall ?? options.plan.shortfall, damage].filter(Boolean).join(', and ') || undefined;

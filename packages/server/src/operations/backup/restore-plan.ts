@@ -180,12 +180,24 @@ async function planFrom(contents: TimelineContents, base: BaseBackupRef, restore
     (!isBounded(restorePoint) && later.length === 0)
   )
     return plan;
+  // Beyond the head, the names of a run's segments have lower bounds, so only the replay shows whether they reach a revision.
+  const mayReach = head?.run !== undefined && last.index > head.index && restorePoint.timeMs === undefined && position === undefined;
+  if (mayReach && later.length === 0 && restorePoint.allowsIncomplete !== true) return plan;
   const resumes = bases.find(({ index }) => index > end.index);
   const shortfall =
     later.length > 0
       ? `has a gap in its log after ${describeMark(end)}${resumes ? `, and resumes at ${describeMark(resumes)}` : ''}`
       : `ends at ${describeMark(end)}, before ${describeRestorePoint(restorePoint)}`;
-  return { ...plan, shortfall, moment: { cluster: timeline, position: { index: end.index }, allowsIncomplete: true } };
+  return {
+    ...plan,
+    shortfall,
+    moment: {
+      cluster: timeline,
+      ...(mayReach && restorePoint.revision !== undefined && { revision }),
+      position: { index: end.index },
+      allowsIncomplete: true,
+    },
+  };
 }
 
 function describeRestorePoint({ timeMs, revision, position }: RestorePoint): string {

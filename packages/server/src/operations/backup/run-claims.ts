@@ -19,6 +19,11 @@ import { forEachConcurrently } from './prefetch.ts';
 import { type Timeline, listTimelines } from './timelines.ts';
 
 const CLAIM_NAME = /^runs\/(\d{16}-[0-9a-f]{16})$/;
+const RETRY_FOR_MS = 30_000;
+const RETRY_MS = 1000;
+
+/** The first half of a run's ID, which all runs of one target share. Only within a series does a higher run have the later writes. */
+export const seriesOf = (run: string): string => run.slice(17, 25);
 
 /** A later run has claimed the target. */
 export class ReplacedError extends ServerError {
@@ -34,15 +39,31 @@ export async function listClaims(archive: Archive): Promise<string[]> {
 
 /**
  * Begins a run, and returns its name. From then on, no earlier run acknowledges a write. `timelines` are those of the target,
- * whose runs count too, because a copy of a backup may lack the claims. Throws `ReplacedError` if another start has overtaken this one.
+ * whose runs count too, because a copy of a backup may lack the claims. So does `previous`, the last run of the data directory, which
+ * may have used another target. Throws `ReplacedError` if another start has overtaken this one.
  */
-export async function claimRun({ random }: Env, archive: Archive, timelines: readonly Timeline[]): Promise<string> {
-  const earlier = [...(await listClaims(archive)), ...timelines.flatMap(({ head }) => head?.run ?? [])];
-  const number = earlier.reduce((highest, run) => Math.max(highest, parseInt(run, 10)), 0) + 1;
-  const run = `${String(number).padStart(16, '0')}-${hex(random.bytes(8))}`;
+export async function claimRun(env: Env, archive: Archive, timelines: readonly Timeline[], previous = '0'): Promise<string> {
+  const highest = [...(await listClaims(archive)), ...timelines.flatMap(({ head }) => head?.run ?? [])].sort().at(-1);
+  const number = Math.max(parseInt(highest ?? '0', 10), parseInt(previous, 10)) + 1;
+  const series = highest === undefined ? hex(env.random.bytes(4)) : seriesOf(highest);
+  const run = `${String(number).padStart(16, '0')}-${series}${hex(env.random.bytes(4))}`;
   await archive.write(`runs/${run}`, EMPTY);
-  await holdsClaim(archive, run);
+  await retryAfterClaim(env, () => holdsClaim(archive, run));
   return run;
+}
+
+/**
+ * Runs a step of a start that has its claim. The predecessor is fenced by then, so giving up leaves nobody to serve. Errors of the
+ * target are therefore retried for a while. A `ServerError` is a verdict on what the target holds, and is not.
+ */
+export async function retryAfterClaim<T>({ clock, timers }: Env, step: () => Promise<T>): Promise<T> {
+  for (let deadlineMs: number | undefined; ; await timers.sleep(RETRY_MS))
+    try {
+      return await step();
+    } catch (error) {
+      deadlineMs ??= clock.monotonicMs() + RETRY_FOR_MS;
+      if (error instanceof ServerError || clock.monotonicMs() >= deadlineMs) throw error;
+    }
 }
 
 /** Resolves to true if `run` has the highest claim, and to false if the target has lost all claims. Throws `ReplacedError`. */

@@ -3,10 +3,12 @@
 // Such a member cannot count on its disk. Before it serves anybody, its run fences the earlier ones (`run-claims.ts`) and has the
 // whole store uploaded. From then on, the run uploads each write that waits at the gate (`apply-gate.ts`), and checks the fence.
 // Base backups, heads and repairs remain the work of the backup's rounds (`continuous-backup.ts`).
+import { messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import type { Store } from '@distrokv/mvcc';
 import type { Entry } from '@distrokv/raft';
 import type { BackupSettings } from '../../common/backup-target.ts';
+import { hasMarker, removeMarkers, writeMarker } from '../../common/data-files.ts';
 import { messageIn } from '../../common/errors.ts';
 import type { Terms } from '../../common/terms.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
@@ -14,15 +16,19 @@ import type { Replica } from '../../consensus/replica/replica.ts';
 import { type TimelineRecord, timelineOf } from '../../data-dir/timeline-record.ts';
 import { ApplyGate } from './apply-gate.ts';
 import type { Archive } from './archive.ts';
-import { StaleDirectoryError, checkDirectory, isUnused } from './check-directory.ts';
+import { StaleDirectoryError, checkDirectory, isUnused, ranElsewhere, seedOf, seedsIn } from './check-directory.ts';
 import { RefusedTargetError } from './check-target.ts';
 import type { LogShipper, LogShipperOptions } from './log-shipper.ts';
-import { ReplacedError, claimRun, holdsClaim, isClaimGone, removeEarlierClaims } from './run-claims.ts';
+import { ReplacedError, claimRun, holdsClaim, isClaimGone, removeEarlierClaims, retryAfterClaim } from './run-claims.ts';
+import type { Timeline } from './timelines.ts';
 
 export interface RunOptions {
   readonly env: Env;
   readonly logger: Logger;
   readonly settings: BackupSettings;
+  readonly dataDirectory: string;
+  /** What the restore at this start has listed. */
+  readonly knownTimelines?: readonly Timeline[] | undefined;
   readonly terms?: Terms | undefined;
   readonly store: Store;
   readonly log: RaftLog;
@@ -52,11 +58,14 @@ export class Run {
   /** Set once writes wait for the target. */
   #gate: ApplyGate | undefined;
   #replaced: ReplacedError | undefined;
+  #replacementNoted: Promise<void> | undefined;
+  #knownTimelines: readonly Timeline[] | undefined;
   #isServing = false;
 
   constructor(options: RunOptions, rounds: Rounds) {
     this.#options = options;
     this.#rounds = rounds;
+    this.#knownTimelines = options.knownTimelines;
   }
 
   /** Undefined until the run has its claim. No round may write to the target before that. */
@@ -67,6 +76,11 @@ export class Run {
   /** Set once the run has learned of a successor. */
   get replaced(): ReplacedError | undefined {
     return this.#replaced;
+  }
+
+  /** See `LogShipperOptions.knownTimelines`. */
+  get knownTimelines(): readonly Timeline[] | undefined {
+    return this.#knownTimelines;
   }
 
   get isServing(): boolean {
@@ -90,16 +104,17 @@ export class Run {
    * `RefusedTargetError`, which includes a target that fails.
    */
   async begin(): Promise<void> {
-    const { env, logger, settings, store, log, replica, terms } = this.#options;
+    const { env, logger, settings, store, log, replica, terms, dataDirectory } = this.#options;
     try {
       await replica.linearize(true);
       // The processes of a shared store have one log, so they share a run.
       const continued = settings.isRestored === true || settings.isTakeover === true ? timelineOf(store).run : undefined;
-      const run = (this.#name = continued ?? (await this.#claimForDirectory()));
+      const run = continued ?? (await this.#claimForDirectory());
+      const hasClaimed = continued === undefined || settings.isRestored === true;
+      if (hasClaimed && (await hasMarker(env.fs, dataDirectory, 'SUPERSEDED'))) await removeMarkers(env.fs, dataDirectory, 'SUPERSEDED');
+      this.#name = run;
       logger.info('uploading the store before it serves', { to: settings.place.title, run });
-      const shortfall = await this.#rounds.catchUp();
-      if (shortfall !== undefined) throw this.#replaced ?? shortfall;
-      await removeEarlierClaims(this.#rounds.shipperOptions().archive, run);
+      await (hasClaimed ? retryAfterClaim(env, () => this.#uploadStore(run)) : this.#uploadStore(run));
     } catch (cause) {
       if (cause instanceof RefusedTargetError || cause instanceof StaleDirectoryError || cause instanceof ReplacedError) throw cause;
       throw new RefusedTargetError(`no write could be kept, because ${settings.place.title} is failing: ${messageIn(terms, cause)}`);
@@ -108,17 +123,30 @@ export class Run {
     if (settings.waits !== false) this.#gate = new ApplyGate({ env, store, log, replica, upload: (index) => this.#upload(index) });
   }
 
+  async #uploadStore(run: string): Promise<void> {
+    const shortfall = await this.#rounds.catchUp();
+    if (this.#replaced) await this.noteReplaced(this.#replaced);
+    if (shortfall !== undefined) throw this.#replaced ?? (shortfall.cause instanceof RefusedTargetError ? shortfall.cause : shortfall);
+    await removeEarlierClaims(this.#rounds.shipperOptions().archive, run);
+  }
+
   /** Claims for a directory that has not just been restored. It needs a new timeline, because a copy may be using the old one. */
   async #claimForDirectory(): Promise<string> {
     const { env, store } = this.#options;
     const options = this.#rounds.shipperOptions();
     // The first check keeps a leftover from stopping the running store. The second sees what that has written meanwhile.
-    const run = await claimRun(env, options.archive, await checkDirectory(options));
-    const timelines = await checkDirectory(options);
     const record = timelineOf(store);
+    const knownTimelines = await checkDirectory(options);
+    const hasMoved = await ranElsewhere(options, knownTimelines);
+    const run = await claimRun(env, options.archive, knownTimelines, record.run);
+    const timelines = (this.#knownTimelines = await retryAfterClaim(env, () => checkDirectory({ ...options, knownTimelines })));
+    const seed = hasMoved || (record.run === undefined && !isUnused(store)) ? seedOf(store) : undefined;
+    const seeds = [...new Set([...seedsIn(timelines), ...(record.seeds ?? []), ...(seed === undefined ? [] : [seed])])];
     const parent = { id: options.timeline, index: store.state.appliedIndex };
-    if (timelines.some(({ id }) => id === record.id)) await this.#rounds.beginTimeline({ origin: 'restart', parent, run });
-    else await this.#rounds.beginTimeline({ ...(!isUnused(store) && record.origin === 'first-start' && { parent }), ...record, run });
+    if (hasMoved || timelines.some(({ id }) => id === record.id))
+      await this.#rounds.beginTimeline({ origin: 'restart', parent, run, seeds });
+    else
+      await this.#rounds.beginTimeline({ ...(!isUnused(store) && record.origin === 'first-start' && { parent }), ...record, run, seeds });
     return run;
   }
 
@@ -140,10 +168,13 @@ export class Run {
         return rounds.shipper()?.base !== undefined;
       }
     } catch (error) {
-      if (error instanceof ReplacedError) this.noteReplaced(error);
+      if (error instanceof ReplacedError) await this.noteReplaced(error);
       else rounds.onFailure(error);
     }
-    if (this.#replaced) throw this.#replaced;
+    if (this.#replaced) {
+      await this.noteReplaced(this.#replaced);
+      throw this.#replaced;
+    }
     // The applier is about to be stopped, and the gate must not go on trying.
     return rounds.isStopped() ? new Promise<never>(() => {}) : false;
   }
@@ -159,11 +190,22 @@ export class Run {
     if (this.#name !== undefined && (await isClaimGone(archive, this.#name))) await this.checkFence(archive);
   }
 
-  /** Ends all calls to the target. The shipper stays, because it knows which writes are missing. */
-  noteReplaced(error: ReplacedError): void {
-    if (this.#replaced) return;
+  /**
+   * Ends all calls to the target, and marks the directory, so that no process without the backup's settings goes on writing there.
+   * Await it before telling anybody, because an application answers by exiting. It never rejects.
+   */
+  noteReplaced(error: ReplacedError): Promise<void> {
+    return (this.#replacementNoted ??= this.#noteReplaced(error));
+  }
+
+  async #noteReplaced(error: ReplacedError): Promise<void> {
+    const { env, logger, dataDirectory } = this.#options;
     this.#replaced = error;
+    // The shipper stays, because it knows which writes are missing.
     this.#rounds.abort(error.message);
+    await writeMarker(env.fs, dataDirectory, 'SUPERSEDED', '').catch((cause: unknown) =>
+      logger.warn('failed to record that the store has been replaced', { reason: messageOf(cause) }),
+    );
     // A start that is overtaken rejects instead.
     const { isTakeover = false, onNotice } = this.#options.settings;
     if (this.#isServing || isTakeover) onNotice?.({ kind: 'replaced', message: error.message });

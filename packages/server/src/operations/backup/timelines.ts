@@ -61,11 +61,17 @@ export async function timelineIds(archive: Archive): Promise<string[]> {
   return (await archive.directories()).filter((name) => TIMELINE_ID.test(name));
 }
 
-/** Lists the timelines that have a complete base backup, oldest first. */
-export async function listTimelines(target: BackupPlace): Promise<Timeline[]> {
+/**
+ * Lists the timelines that have a complete base backup, oldest first. `known` is an earlier result. The runs that it shows to be
+ * replaced can have acknowledged nothing since, so their timelines are not read again.
+ */
+export async function listTimelines(target: BackupPlace, known: readonly Timeline[] = []): Promise<Timeline[]> {
   const archive = new Archive(target);
-  const timelines: Timeline[] = [];
-  for await (const timeline of prefetch(await timelineIds(archive), { count: archive.concurrency }, (id) => readTimeline(archive, id)))
+  const ids = new Set(await timelineIds(archive));
+  const runs = known.filter(({ id, head }) => ids.has(id) && head?.run !== undefined);
+  const timelines = runs.filter((each) => isSuperseded(each, runs));
+  for (const { id } of timelines) ids.delete(id);
+  for await (const timeline of prefetch([...ids], { count: archive.concurrency }, (id) => readTimeline(archive, id)))
     if (timeline) timelines.push(timeline);
   return timelines.sort((a, b) => a.first.timeMs - b.first.timeMs);
 }
@@ -136,9 +142,10 @@ export async function relatedTimelines(
   id: string,
   parent: string | undefined,
   restoresItself = false,
+  known?: readonly Timeline[],
 ): Promise<Pick<Head, 'follows' | 'followsRevision'>> {
   if (parent === undefined || parent === id) return { follows: {} };
-  const timelines = (await listTimelines(archive)).filter((timeline) => timeline.id !== id);
+  const timelines = (await listTimelines(archive, known)).filter((timeline) => timeline.id !== id);
   const family = new Set([parent]);
   // Clusters that merely shared the legacy directory are not related.
   if (parent !== SHARED_TIMELINE)
@@ -172,9 +179,9 @@ export function isSuperseded(
 }
 
 /** Leaves the markers of the timeline `id`, which must have a complete base backup. */
-export async function markPredecessors(archive: Archive, id: string): Promise<void> {
+export async function markPredecessors(archive: Archive, id: string, known?: readonly Timeline[]): Promise<void> {
   try {
-    const others = (await listTimelines(archive)).filter((timeline) => timeline.id !== id);
+    const others = (await listTimelines(archive, known)).filter((timeline) => timeline.id !== id);
     for (const other of others)
       if (!isSuperseded(other, others)) await archive.write(successorMarkerName(other.id, id, other.end.revision), EMPTY);
   } catch (error) {
