@@ -16,13 +16,22 @@ export function toMs(duration: Duration, optionName: string): number {
   if (type === 'Temporal.Duration') return temporalMs(duration as TemporalDuration, optionName);
   if (type !== undefined)
     throw new TypeError(`${optionName}: expected a duration, got a ${type}; pass one such as Temporal.Now.instant().until(instant)`);
-  const [, number = '', unit = ''] = DURATION.exec(duration as string) ?? [];
+  const [, number = '', unit = ''] = (typeof duration === 'string' ? DURATION.exec(duration) : null) ?? [];
   const ms = Number(number) * (units[unit] ?? Number.NaN);
   if (!(ms <= Number.MAX_SAFE_INTEGER))
     throw new TypeError(
-      `${optionName}: invalid duration ${JSON.stringify(duration)}; expected a string such as '500ms', '30s', '5m', '12h' or '7d'`,
+      `${optionName}: invalid duration ${describe(duration)}; expected a string such as '500ms', '30s', '5m', '12h' or '7d'`,
     );
   return ms;
+}
+
+/** Never throws, although JSON refuses a bigint or a cycle. */
+function describe(value: unknown): string {
+  try {
+    return typeof value === 'object' || typeof value === 'string' ? JSON.stringify(value) : String(value as number);
+  } catch {
+    return `of the type ${typeof value}`;
+  }
 }
 
 function temporalMs(duration: TemporalDuration, optionName: string): number {

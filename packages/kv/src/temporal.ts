@@ -19,11 +19,38 @@ export type TemporalDuration = {
   toString(): string;
 };
 
+/** Any value of Temporal. */
+export type TemporalValue = { readonly [Symbol.toStringTag]: `Temporal.${string}` };
+
 /** Returns a name such as `Temporal.PlainDate`, or undefined for a value that is not Temporal's. */
 export function temporalTypeOf(value: unknown): string | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   const tag: unknown = Reflect.get(value, Symbol.toStringTag);
-  return typeof tag === 'string' && tag.startsWith('Temporal.') ? tag : undefined;
+  return typeof tag === 'string' && tag.startsWith('Temporal.') && tag !== 'Temporal.Now' ? tag : undefined;
+}
+
+const DURATION_FIELDS = ['years', 'months', 'weeks', 'days', 'hours', 'minutes', 'seconds', 'milliseconds', 'microseconds', 'nanoseconds'];
+
+/** Returns the whole state of a value: its text, or the fields of a duration, whose text turns 1500 milliseconds into 1.5 seconds. */
+export function temporalParts(value: object): readonly (string | number)[] {
+  if (temporalTypeOf(value) === 'Temporal.Duration') return DURATION_FIELDS.map((name) => Reflect.get(value, name) as number);
+  return [(value as { toJSON(): string }).toJSON()];
+}
+
+type TemporalClass = { new (...fields: unknown[]): unknown; from(text: unknown, options?: object): unknown };
+declare const Temporal: Readonly<Record<string, TemporalClass>>;
+
+/** The inverse of `temporalParts`. */
+export function temporalFrom(type: string, parts: readonly unknown[]): unknown {
+  const Class = Temporal[type.slice('Temporal.'.length)] as TemporalClass;
+  if (type === 'Temporal.Duration') return new Class(...parts);
+  try {
+    return Class.from(parts[0]);
+  } catch (error) {
+    if (type !== 'Temporal.ZonedDateTime') throw error;
+    // The zone's rules have changed, so keep the instant. This is not the first choice, because the text rounds an offset to minutes.
+    return Class.from(parts[0], { offset: 'use' });
+  }
 }
 
 /** For each type, the expression that turns it into an instant. A time of day, or a day without a year, has none. */

@@ -10,6 +10,7 @@ import { isError } from '../codecs/error-fields.ts';
 import { MAX_DEPTH, tagOf } from '../codecs/strict/plain-data.ts';
 import { dateAt, isDate } from '../date.ts';
 import { KvError } from '../errors.ts';
+import { temporalFrom, temporalParts, temporalTypeOf } from '../temporal.ts';
 import { MAX_TRAIL_BYTES } from './trail-limits.ts';
 
 type StoredResult = Pick<StepRecord, 'result' | 'types'>;
@@ -57,6 +58,7 @@ function nearestJson(part: unknown): readonly [json: unknown, type?: string] {
   if (typeof part !== 'object') return [null, 'undefined'];
   if (isDate(part)) return [String(part.getTime()), 'Date'];
   const tag = tagOf(part);
+  if (temporalTypeOf(part) !== undefined) return [temporalParts(part).join(), tag];
   if (tag === 'Uint8Array') return [hex(part as Uint8Array), tag];
   if (tag === 'Map') return [[...(part as Map<unknown, unknown>)].flat(), tag];
   if (tag === 'Set') return [[...(part as Set<unknown>)], tag];
@@ -143,6 +145,7 @@ const CONSTRUCTORS: Readonly<Record<string, (text: string) => unknown>> = {
 };
 
 function withoutContents(json: unknown, type: string | undefined): unknown {
+  if (type?.startsWith('Temporal.') === true) return temporalFrom(type, (json as string).split(','));
   const construct = CONSTRUCTORS[type ?? ''];
   if (construct !== undefined) return construct(json as string);
   return Array.isArray(json) ? [] : typeof json === 'object' && json !== null ? {} : json;
