@@ -1,5 +1,6 @@
 // Follows the items of a list through a schema, which may sort them.
 import { isDate } from '../../date.ts';
+import { temporalTypeOf } from '../../temporal.ts';
 import { isRecord } from '../fields.ts';
 import { isObject, itemsOf } from './parts.ts';
 
@@ -35,7 +36,7 @@ export function positionsIn(output: readonly unknown[], input: readonly unknown[
 function leavesOf(item: unknown): Leaves {
   const leaves = new Map<string, unknown>();
   const visit = (value: unknown, path: string, depth: number): void => {
-    if (isDate(value)) leaves.set(path, value.toJSON());
+    if (isDate(value) || temporalTypeOf(value) !== undefined) leaves.set(path, (value as { toJSON(): unknown }).toJSON());
     else if (depth > 0 && !isRecord(value)) leaves.set(path, isObject(value) ? itemsOf(value)?.length : value);
     else if (isObject(value) && !ArrayBuffer.isView(value) && depth < MAX_DEPTH)
       for (const [name, part] of Object.entries(value)) visit(part, `${path}.${name}`, depth + 1);

@@ -1,5 +1,7 @@
 // The parts of plain data. The items of an array or a set have no identity, whereas the parts of an object or a map have keys.
 import { isDate } from '../../date.ts';
+import { temporalParts, temporalTypeOf } from '../../temporal.ts';
+import { errorFields, isError } from '../error-fields.ts';
 import { fieldOf, isRecord } from '../fields.ts';
 import { tagOf } from '../strict/plain-data.ts';
 
@@ -42,6 +44,9 @@ export class Fingerprints {
 
   #contentsOf(value: object): string {
     if (isDate(value)) return String(value.getTime());
+    if (temporalTypeOf(value) !== undefined) return temporalParts(value).join();
+    if (value instanceof RegExp) return String(value);
+    if (isError(value)) return this.#contentsOf(errorFields(value));
     if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).join();
     const items = itemsOf(value);
     if (items !== undefined) return items.map((item) => this.of(item)).join();
