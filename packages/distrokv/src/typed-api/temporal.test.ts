@@ -6,7 +6,7 @@ import { hex } from '@distrokv/base';
 import { cbor } from '@distrokv/kv/cbor';
 import { Temporal as Polyfill } from 'temporal-polyfill';
 import { z } from 'zod';
-import { type Duration, PostponeError, type Store, connect, indexed, open, register, sessionStore, text, tuple } from '../index.ts';
+import { type Duration, PostponeError, type Store, connect, indexed, json, open, register, sessionStore, text, tuple } from '../index.ts';
 import { type MemoryStore, memoryStore } from '../testing/index.ts';
 import { startRealServer } from '../test-support/real-server.ts';
 import { setUp } from '../test-support/store-fixture.ts';
@@ -152,4 +152,96 @@ test('an update keeps the unknown fields of list items that have an instant', as
   await raw.set('a', { count: 0, items: [{ at: Temporal.Instant.fromEpochMilliseconds(5), by: 'ada' }] });
   await kv.space('logs/', cbor(Log)).update('a', (log) => ({ items: log?.items ?? [], count: 1 }));
   assert.equal((await raw.get('a'))?.items[0]?.by, 'ada');
+});
+
+test('unknown fields stay with list items that differ only by a value without properties', async (t) => {
+  const { kv } = await setUp(t);
+  const raw = kv.space('logs/', cbor<{ at: unknown; by?: number }[]>());
+  const Items = z.array(z.object({ at: z.unknown() }));
+  const kinds: readonly ((n: number) => unknown)[] = [
+    (n) => Temporal.Instant.fromEpochMilliseconds(n),
+    (n) => Temporal.Duration.from({ seconds: n }),
+    (n) => new Temporal.PlainDate(2030, 1, n),
+    (n) => new RegExp(`${n}`),
+    (n) => new Error(`${n}`),
+  ];
+  for (const make of kinds) {
+    await raw.set(
+      'a',
+      [1, 2].map((by) => ({ at: make(by), by })),
+    );
+    const space = kv.space('logs/', cbor(Items));
+    // A refusal is right too, because a copy may be an edit.
+    await space
+      .update('a', (items = []) => items.map(({ at }) => ({ at })).reverse())
+      .catch((error: unknown) => assert.match(String(error), /\bby\b/));
+    for (const { at, by = 0 } of (await raw.get('a')) ?? []) assert.equal(String(at), String(make(by)));
+  }
+});
+
+test('unknown fields follow list items that the schema sorts by an instant', async (t) => {
+  const { kv } = await setUp(t);
+  const Items = z.array(z.object({ at: z.instanceof(Temporal.Instant) }));
+  const Sorted = Items.transform((items) => items.toSorted((a, b) => Temporal.Instant.compare(a.at, b.at)));
+  const raw = kv.space('logs/', cbor<{ at: Polyfill.Instant; by: number }[]>());
+  await raw.set(
+    'a',
+    [2, 1].map((by) => ({ at: Temporal.Instant.fromEpochMilliseconds(by), by })),
+  );
+  await kv.space('logs/', cbor(Sorted)).update('a', (items = []) => [...items, { at: Temporal.Instant.fromEpochMilliseconds(3) }]);
+  assert.deepEqual(
+    (await raw.get('a'))?.map(({ by }) => by),
+    [1, 2, undefined],
+  );
+});
+
+test('a step gives each Temporal value back unchanged', async (t) => {
+  const { kv, until } = await setUp(t);
+  const zoned = Temporal.ZonedDateTime.from('1970-01-01T09:00:00.000000001[Africa/Monrovia][u-ca=gregory]');
+  const day = zoned.toPlainDate();
+  const values = [
+    zoned,
+    zoned.toInstant(),
+    day,
+    zoned.toPlainDateTime(),
+    zoned.toPlainTime(),
+    day.toPlainYearMonth(),
+    day.toPlainMonthDay(),
+  ];
+  const duration = Temporal.Duration.from({ months: -1, milliseconds: -1500 });
+  const queue = kv.queue('jobs', text, { steps: true });
+  await queue.send('');
+  let result: unknown;
+  await using _worker = queue.work(async (_, job) => {
+    result = await job.step('times', () => ({ values, duration }));
+  });
+  await until(async () => result !== undefined);
+  const read = result as { values: typeof values; duration: typeof duration };
+  const shown = (value: (typeof values)[number]): unknown => [value.constructor, value.toString()];
+  assert.deepEqual(read.values.map(shown), values.map(shown));
+  assert.ok(zoned.equals(read.values[0] as typeof zoned));
+  assert.deepEqual([read.duration.months, read.duration.seconds, read.duration.milliseconds], [-1, 0, -1500]);
+});
+
+test('a wrong duration is named as such, whatever it is', async () => {
+  await using kv = await memoryStore();
+  for (const ttl of [5n, { epochNanoseconds: 5n }, Symbol('ttl'), Object.create(null) as object])
+    await assert.rejects(kv.lock('a', { ttl: ttl as never }), /ttl: invalid duration/);
+});
+
+test('an index sorts the instants that JSON has stored if it converts them, as the error for an instant says', async (t) => {
+  const { kv } = await setUp(t);
+  const events = indexed(kv.space('events/', json<string>()), {
+    version: 1,
+    indexes: { text: { key: (at) => at }, time: { key: (at) => Temporal.Instant.from(at) } },
+  });
+  await events.migrate();
+  const times = [0, 500, 550, 1000].map((ms) => Temporal.Instant.fromEpochMilliseconds(1_900_000_000_000 + ms));
+  await events.setMany(times.map((at, i) => [`${i}`, at.toJSON()]));
+  const gte = times[0] as Polyfill.Instant;
+  await assert.rejects(events.by.text.count({ gte: gte as never }), /^(?!.*toISOString).*Temporal\.Instant\.from\(text\)/);
+  assert.deepEqual(
+    (await events.by.time.list({ gte }).toArray()).map(([id]) => id),
+    ['0', '1', '2', '3'],
+  );
 });

@@ -15,11 +15,14 @@ import { KvError } from '../errors.ts';
 import { type Range, ZERO, narrow, prefixRange } from '../key-range.ts';
 import type { Session } from '../session.ts';
 import type { Bounds } from '../space.ts';
+import { temporalTypeOf } from '../temporal.ts';
 
 type Reading = Call & { readonly at?: number | undefined };
 
 interface Bound {
   readonly name: string;
+  /** The bound as the caller has passed it. */
+  readonly given: unknown;
   readonly parts: readonly TuplePart[];
   /** The names of the parts' types, each followed by a comma. */
   readonly types: string;
@@ -78,7 +81,7 @@ export class BoundTypes {
       if (bounds[name] === undefined) continue;
       const parts = this.#keys.partsOf(bounds[name]);
       if (isExact(name) && parts.every((part) => spellingsOf(part) === undefined)) continue;
-      all.push({ name, parts, types: namesOf(parts.map(tupleTypeOf)) });
+      all.push({ name, given: bounds[name], parts, types: namesOf(parts.map(tupleTypeOf)) });
     }
     return all;
   }
@@ -108,7 +111,8 @@ export class BoundTypes {
       const isPlaceholder = isExact(name) && isSentinel(part);
       const respelled =
         own !== undefined ? undefined : await (isPlaceholder ? firstEqual(first, head, part) : firstRespelled(first, head, part, range));
-      if (respelled !== undefined) refuse(respelled, 'the keys', SAME_TYPE);
+      const isInstant = temporalTypeOf([bound.given].flat()[i]) !== undefined;
+      if (respelled !== undefined) refuse(respelled, 'the keys', isInstant ? INSTANT_KEYS : SAME_TYPE);
       if (range === undefined || isExact(name)) return;
       for (const others of [withCodes(head, FIRST_CODE, type.firstCode), withCodes(head, type.endCode, END_CODE)]) {
         const other = await first(narrow(others, range.key, endOf(range)));
@@ -130,6 +134,8 @@ export class BoundTypes {
 }
 
 const SAME_TYPE = 'pass a bound of that type. A Date counts as a number, and json() stores one as its toISOString()';
+const INSTANT_KEYS =
+  'an instant counts as a number, and the text that json() stores for one does not sort by time, so let the key function return Temporal.Instant.from(text)';
 const BOTH_ENDS = 'pass a bound of that type, or bound both ends of the range with one type, as { gte: -Infinity, lt: 5 } does';
 
 const FIRST_CODE = TUPLE_TYPES.bytes.firstCode;
