@@ -61,4 +61,14 @@ test('a denied key fails only its own get, wherever it stands', async (t) => {
         assert.deepEqual(await Promise.all(keys.map((key) => tx.get(key).catch((error: KvError) => error.reason))), keys.map(wanted));
       tx.set('own/b', 'written');
     });
+  for (const keys of ['x own/a', 'own/a x', 'x y own/a'].map((list) => list.split(' '))) {
+    await kv.transaction(async (tx) => {
+      try {
+        await Promise.all(keys.map((key) => tx.get(key)));
+      } catch {
+        tx.set('own/b', keys.join());
+      }
+    });
+    assert.equal(await kv.get('own/b'), keys.join());
+  }
 });
