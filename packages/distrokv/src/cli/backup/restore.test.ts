@@ -228,7 +228,7 @@ describe('the restore and backup commands', () => {
     for (const time of ['2020-03-01T12:30', '2020-03-01 12:30:00', '2020-03-01T13:30:00+01:00', '2020-03-01T13:30+0100'])
       assert.match(await errorAt(time), /no earlier state is available/, time);
     assert.match(await errorAt('2999-03-01 12:30'), /--at: 2999-03-01T12:30:00Z is in the future; the current time is 2/);
-    for (const time of ['yesterday', '12:30', '2020-13-01T12:30'])
+    for (const time of ['yesterday', '12:30', '2020-13-01T12:30', '2020-02-31T12:30'])
       assert.match(await errorAt(time), /is not a valid time; expected a format such as 2026-03-01T12:30:00Z/);
   });
 

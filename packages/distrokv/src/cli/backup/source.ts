@@ -20,6 +20,7 @@ import { commandEnv, watchCall } from '../command-env.ts';
 import { decimalArgument } from '../kv/kv.ts';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
+import { tryParseInstant } from '../instant.ts';
 import { withProgress } from '../snapshot/progress.ts';
 import { readBackupKeys } from './key-file.ts';
 import { openBackup } from './open-target.ts';
@@ -79,8 +80,8 @@ export function parseRestorePoint({ env, timeline }: Source, { at, revision, pos
 /** A time without a zone is interpreted as UTC, like the timestamps in the logs. */
 function parseTime(at: string, nowMs: number): number {
   const [, day = '', time = '', zone = 'Z'] = TIME.exec(at) ?? [];
-  const timeMs = Date.parse(`${day}T${time}${zone.toUpperCase().replace(/(\d\d)(\d\d)$/, '$1:$2')}`);
-  if (Number.isNaN(timeMs))
+  const timeMs = tryParseInstant(`${day}T${time}${zone}`)?.epochMilliseconds;
+  if (timeMs === undefined)
     throw usage(
       `--at: ${JSON.stringify(at)} is not a valid time; expected a format such as 2026-03-01T12:30:00Z or 2026-03-01T13:30:00+01:00`,
     );

@@ -32,8 +32,14 @@ export async function runRecords(host: Host, globals: Globals, prefix: string, f
   await withStore(globals, async (kv) => {
     try {
       for await (const records of readRecords(kv, utf8(prefix), query)) {
-        host.stdout.write(records.map(lineOf).join(''));
-        await host.stdout.drain();
+        let lines = '';
+        try {
+          for (const record of records) lines += lineOf(record);
+        } finally {
+          // The records before an undecodable one are printed too.
+          host.stdout.write(lines);
+          await host.stdout.drain();
+        }
       }
     } catch (error) {
       throw error instanceof TypeError ? usage(`${messageOf(error)}; "distrokv records --help" shows how to write a bound`) : error;

@@ -1,7 +1,8 @@
 // The JSON that `records` reads in its bounds, and prints for keys and values.
 import { fromUtf8Strict, messageOf } from '@distrokv/base';
-import type { TuplePart } from '@distrokv/kv';
+import { type TuplePart, timeMsOf } from '@distrokv/kv';
 import { usage } from '../errors.ts';
+import { tryParseInstant } from '../instant.ts';
 
 export type CodecName = 'json' | 'cbor' | 'text' | 'bytes';
 
@@ -43,15 +44,13 @@ export function parseBound(flag: string, text: string): TuplePart | TuplePart[] 
   }
 }
 
-/** Without an offset, the time would depend on the machine's zone. */
-const INSTANT = /^\d{4}-\d\d-\d\dT.+(Z|[+-]\d\d:\d\d)$/;
-
 function parsePart(part: unknown): TuplePart {
   if (typeof part !== 'object') return part as TuplePart;
   const [[type, text] = [], other] = Object.entries(part ?? {}) as [string, unknown][];
   if (other === undefined && typeof text === 'string') {
     if (type === 'bigint' && /^-?\d+$/.test(text)) return BigInt(text);
-    if (type === 'date' && INSTANT.test(text) && !Number.isNaN(Date.parse(text))) return Date.parse(text);
+    const instant = type === 'date' ? tryParseInstant(text) : undefined;
+    if (instant !== undefined) return timeMsOf(instant);
     if (type === 'base64' && Buffer.from(text, 'base64').toString('base64') === text) return Buffer.from(text, 'base64');
   }
   throw new TypeError('a part must be a string, a number, a boolean, {"date":"2030-01-31T00:00Z"}, {"bigint":"5"} or {"base64":"AQI="}');

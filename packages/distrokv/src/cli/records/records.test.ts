@@ -59,6 +59,7 @@ describe('distrokv records', { timeout: 300_000 }, () => {
     assert.deepEqual(await numbersOf('--index due'), all.toReversed());
     assert.deepEqual(await numbersOf('--index cents --limit 130'), all.slice(0, 130));
     assert.deepEqual(await numbersOf('--index due --gte {"date":"1970-01-01T00:03:18Z"}'), [2, 1, 0]);
+    assert.deepEqual(await numbersOf('--index due --gte {"date":"1970-01-01T00:03:18.000001Z"}'), [1, 0]);
     assert.deepEqual(await numbersOf('--index cents --lt {"bigint":"18446744073709551617"}'), [0]);
     assert.deepEqual(await numbersOf('--prefix ["n"]'), [0, 1]);
     assert.deepEqual(await numbersOf('--gte ["north",148] --reverse'), [149, 148]);
@@ -71,12 +72,20 @@ describe('distrokv records', { timeout: 300_000 }, () => {
     await fails('invoices/ --prefix [7]', 2, /the bound prefix is a number/);
     await fails('invoices/ --prefix "north"', 2, /is a string, but the first key of the space is an array/);
     await fails('invoices/ --index due --lt {"date":"1970-01-01T00:00"}', 2, /--lt takes a key as JSON/);
+    await fails('invoices/ --index due --lt {"date":"2030-02-31T00:00Z"}', 2, /--lt takes a key as JSON/);
     await fails('invoices/', 2, /the value of \["n",0\] is not json/);
     await fails('invoices', 2, /ends in a slash/);
     await fails('invoices/ --index paid', 1, /has no index paid; it has due, cents/);
     await indexed(kv.space('names/', text), { version: 1, indexes: { value: { key: (value) => value } } }).migrate();
     await run('put names/a Ada --invalidate-indexes');
     await fails('names/ --index value', 1, /not complete/);
+  });
+
+  test('it prints the records before a value in another format', async () => {
+    await kv.setMany(Object.entries({ 'mixed/a': '1', 'mixed/b': 'oops', 'mixed/c': '3' }));
+    const { out, err } = await run('records mixed/', 2);
+    assert.equal(out, '{"key":"a","value":1}\n');
+    assert.match(err, /the value of "b" is not json/);
   });
 
   test('it skips the entry of an expired record, also if another record has taken its key', async () => {
