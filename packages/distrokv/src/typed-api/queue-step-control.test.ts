@@ -210,7 +210,7 @@ for (const after of ['the failed step', 'a refund'])
   });
 
 for (const attempts of [1, 3])
-  test(`a step that replaces a failing one gets all of its ${attempts} attempts`, async (t) => {
+  test(`a step that replaces a failing one continues its count, and runs at least once with ${attempts} attempts`, async (t) => {
     const { kv, queue, run, effects } = await setUp(t);
     {
       await using _worker = queue.work((_, job) => job.step('former', () => assert.fail()), { backoff: () => '1d' });
@@ -220,8 +220,35 @@ for (const attempts of [1, 3])
     await queue.runNow('job');
     const fail = (job: StepJob) => Promise.reject(new Error(`call ${effects.push(job.attempt)}`));
     const dead = await run((job) => job.step('later', () => fail(job), { attempts }));
-    assert.deepEqual([effects, dead?.error?.message], [[1, 2, 3].slice(0, attempts), `step "later" failed: call ${attempts}`]);
+    const wanted = attempts === 1 ? [2] : [2, 3];
+    assert.deepEqual([effects, dead?.error?.message], [wanted, `step "later" failed: call ${wanted.length}`]);
   });
+
+for (const [ending, options] of [
+  ['fails', {}],
+  ['times out', { timeout: '1s' }],
+  ['times out at once', { timeout: '1s', attempts: 1 }],
+] as const)
+  test(`the attempts run out although the step that ${ending} has another name in each run`, async (t) => {
+    const { kv, queue, effects } = await setUp(t);
+    const call = (job: StepJob): Promise<never> => {
+      effects.push(job.attempt);
+      return ending === 'fails' ? Promise.reject(new Error('declined')) : new Promise(() => undefined);
+    };
+    queue.work((_, job) => job.step(`charge-${effects.length}`, () => call(job), options), { attempts: 3, backoff: () => '1s' });
+    await queue.send('', { id: 'job' });
+    while (effects.length < 5 && (await queue.get('job'))?.state !== 'dead') await kv.clock.advance('500ms');
+    assert.deepEqual(effects, [1, 2, 3]);
+  });
+
+test('a handler can choose a fallback step for its last attempt', async (t) => {
+  const { kv, queue, effects } = await setUp(t);
+  const call = (job: StepJob, name: string) => job.step(name, () => assert.fail(`call ${effects.push(name)}`));
+  queue.work((_, job) => call(job, job.attempt < 3 ? 'primary' : 'fallback'), { attempts: 3, backoff: () => '1s' });
+  await queue.send('', { id: 'job' });
+  while (effects.length < 5 && (await queue.get('job'))?.state !== 'dead') await kv.clock.advance('500ms');
+  assert.deepEqual(effects, ['primary', 'primary', 'fallback']);
+});
 
 test('a message with an ID is too late after its receive has timed out, until a waitFor lists its name', async (t) => {
   const { kv, queue, effects } = await setUp(t);
