@@ -71,4 +71,13 @@ test('a denied key fails only its own get, wherever it stands', async (t) => {
     });
     assert.equal(await kv.get('own/b'), keys.join());
   }
+  for (const isLate of [true, false]) {
+    const writing = kv.transaction(async (tx) => {
+      const denied = tx.get('x');
+      const listed = tx.list({ prefix: 'own/' }).then(() => isLate && tx.set('own/late', 'written'));
+      await Promise.all([denied, listed]).catch(() => tx.set('own/c', 'caught'));
+    });
+    await (isLate ? assert.rejects(writing, /await every read/) : writing);
+    assert.deepEqual(await kv.getMany(['own/c', 'own/late']), [isLate ? undefined : 'caught', undefined]);
+  }
 });
