@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
-import { type Codec, type Space, type StandardSchemaV1, type Store, indexed, json, strict } from '@distrokv/kv';
+import { type Codec, type Space, type StandardSchemaV1, type Store, type Transaction, indexed, json, strict } from '@distrokv/kv';
 import { type } from 'arktype';
 import * as v from 'valibot';
 import { z } from 'zod';
@@ -263,6 +263,90 @@ test('a change rejects if it moves an object and leaves an edited copy under its
   const stored = { page: { title: 'a', text: 'a', x: 1 }, history: [] };
   const revising = afterUpdate((await setUp(t)).kv, codec, stored, ({ page }) => ({ page: { ...page, text: 'b' }, history: [page] }));
   await assert.rejects(revising, { code: 'refused' });
+});
+
+const Cart = z.object({ name: z.string(), items: z.array(z.object({ sku: z.string(), n: z.int() })) });
+type Cart = z.infer<typeof Cart>;
+type CartChange = (tx: Transaction<Cart>, a: Cart, b: Cart) => unknown;
+
+/** Stores the carts `a` and `b`, reads and changes them in a transaction, and returns all that are stored then. */
+async function afterTransaction(kv: Store, a: object, b: object, change: CartChange): Promise<unknown> {
+  const raw = kv.space('carts/', json());
+  await raw.delete('c');
+  await raw.setMany(Object.entries({ a, b }));
+  await kv.space('carts/', strict(Cart)).transaction(async (tx) => change(tx, (await tx.get('a')) as Cart, (await tx.get('b')) as Cart));
+  return Object.fromEntries(await Array.fromAsync(raw.list()));
+}
+
+const [tea, cup, pot] = [{ sku: 'tea', n: 1, x: 1 }, { sku: 'cup', n: 1, x: 2 }, { sku: 'pot', n: 1, x: 3 }]; // prettier-ignore
+const [ada, bob] = [{ name: 'Ada', items: [tea, cup], card: 'ada' }, { name: 'Bob', items: [pot], card: 'bob' }]; // prettier-ignore
+
+test('an object that a transaction writes under another key brings its own, and gets none of that record', async (t) => {
+  const { kv } = await setUp(t);
+  const swap: CartChange = (tx, a, b) => [tx.set('a', b), tx.set('b', a)];
+  const plain = { name: 'Eve', items: [] };
+  const names = kv.space('carts/', strict(Cart.pick({ name: true })));
+  assert.deepEqual(await afterTransaction(kv, ada, plain, swap), { a: plain, b: ada });
+  const cases: readonly (readonly [CartChange, object])[] = [
+    [swap, { a: bob, b: ada }],
+    [(tx, a, b) => [tx.set('a', b), tx.set('a', a)], { a: ada, b: bob }],
+    [(tx, a) => [tx.delete('a'), tx.set('c', a)], { b: bob, c: ada }],
+    [(tx, a) => tx.set('c', Object.assign(a, { card: undefined })), { a: ada, b: bob, c: { name: 'Ada', items: [tea, cup] } }],
+    [(tx, a) => tx.set('c', { ...a }), { a: ada, b: bob, c: { name: 'Ada', items: [tea, cup] } }],
+    [(tx, a, b) => [b.items.push(...a.items.splice(0, 1)), tx.set('a', a), tx.set('b', b)], { a: { ...ada, items: [cup] }, b: { ...bob, items: [pot, tea] } }],
+    [(tx, a, b) => [tx.set('a', { ...a, items: b.items }), tx.set('b', { ...b, items: a.items })], { a: { ...ada, items: [pot] }, b: { ...bob, items: [tea, cup] } }],
+    [(tx) => ['a', 'b'].map((key) => tx.set(key, plain)), { a: { ...plain, card: 'ada' }, b: { ...plain, card: 'bob' } }],
+    [(tx, a) => tx.in(names).set('b', a), { a: ada, b: { name: 'Ada' } }],
+  ]; // prettier-ignore
+  for (const [change, wanted] of cases) assert.deepEqual(await afterTransaction(kv, ada, bob, change), wanted, String(change));
+});
+
+test('an object keeps them although the transaction reads its key again', async (t) => {
+  const { kv } = await setUp(t);
+  const rereads: readonly CartChange[] = [(tx) => tx.get('a'), (tx) => tx.list(), (tx, a) => (tx.set('a', a), tx.get('a'))];
+  const jam = { sku: 'jam', n: 1 };
+  for (const reread of rereads) {
+    const stored = await afterTransaction(kv, ada, bob, async (tx, a, b) => {
+      await reread(tx, a, b);
+      for (const item of a.items) item.n++;
+      tx.set('a', { ...a, items: [...a.items, jam] });
+    });
+    assert.deepEqual(stored, { a: { ...ada, items: [{ ...tea, n: 2 }, { ...cup, n: 2 }, jam] }, b: bob }, String(reread)); // prettier-ignore
+  }
+  const overwrite: CartChange = async (tx, a) => {
+    tx.set('a', (await tx.get('a')) as Cart);
+    tx.set('a', Object.assign(a, { items: a.items.toReversed() }));
+  };
+  assert.deepEqual(await afterTransaction(kv, ada, bob, overwrite), { a: { ...ada, items: [cup, tea] }, b: bob });
+});
+
+test('a new item may be a copy of a removed one only if they share a value', async (t) => {
+  const { kv } = await setUp(t);
+  const replace = (item: Cart['items'][number]) =>
+    afterUpdate(kv, strict(Cart), ada, (cart) => {
+      cart.items.shift();
+      cart.items.push(item);
+      return cart;
+    });
+  assert.deepEqual(await replace({ sku: 'jam', n: 2 }), { ...ada, items: [cup, { sku: 'jam', n: 2 }] });
+  await assert.rejects(replace({ sku: 'tea', n: 2 }), { code: 'refused' });
+  const nested = strict(z.array(z.object({ item: Cart.shape.items.element })));
+  const raise = (old: { item: Cart['items'][number] }[]) => old.map(({ item }) => ({ item: { ...item, n: 2 } }));
+  await assert.rejects(afterUpdate(kv, nested, [{ item: { sku: 'tea', n: 1 }, x: 1 }], raise), { code: 'refused' });
+  const parts = strict(z.array(z.object({ id: z.int(), part: z.object({ size: z.int() }) })));
+  const resize = (old: { id: number }[]) => old.map(({ id }) => ({ id, part: { size: 2 } }));
+  await assert.rejects(afterUpdate(kv, parts, [{ id: 1, part: { size: 1, x: 1 } }], resize), { code: 'refused' });
+});
+
+test('they stay with items that differ only in dates which were stored in another form', async (t) => {
+  const { kv } = await setUp(t);
+  const Visits = z.array(z.object({ at: z.coerce.date() }));
+  const visits = [{ at: '2030-03-02T09:00:00Z', x: 1 }, { at: '2030-03-01', x: 2 }, { at: 0, x: 3 }]; // prettier-ignore
+  const wanted = visits.map(({ at, x }) => ({ at: new Date(at).toJSON(), x }));
+  const counter = strict(z.object({ n: z.int(), visits: Visits }));
+  assert.deepEqual(await afterUpdate(kv, counter, { n: 1, visits }, (old) => ({ ...old, n: 2 })), { n: 2, visits: wanted });
+  const sorted = strict(Visits.transform((all) => all.toSorted((x, y) => +x.at - +y.at)));
+  assert.deepEqual(await afterUpdate(kv, sorted, visits, (old) => old), wanted.toReversed());
 });
 
 test('ordinary edits under keys are not refused', async (t) => {

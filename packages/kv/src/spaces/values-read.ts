@@ -1,53 +1,88 @@
-// The records that a transaction has read through a schema. Writing one back keeps the fields that the schema does not know.
+// The records that a transaction has read through a schema. Writing one back keeps the fields that the schema does not know,
+// and an object that is written under another key takes its own along.
 import { equalBytes, quote } from '@distrokv/base';
 import { Given } from '../codecs/unknown-fields/given.ts';
-import { type Received, keepUnknownFields, receive, receiveEncoded } from '../codecs/unknown-fields/index.ts';
+import { type Received, type Source, keepUnknownFields, receive, receiveAgain, receiveEncoded } from '../codecs/unknown-fields/index.ts';
 import { mapKeyOf } from '../key-range.ts';
 import type { Put } from './commit.ts';
 import type { Namespace } from './namespace.ts';
 
-interface Read {
-  readonly bytes: Uint8Array;
+/** A record as it was read, or as a write has left it. */
+interface Version {
+  readonly stored: Pick<Put, 'key' | 'value'>;
   readonly codec: object;
   /** Undefined if that codec knows all fields. */
   readonly received: Received | undefined;
-  /** The value that the function has got. */
-  readonly decoded?: unknown;
 }
 
 export class ValuesRead {
-  /** By `mapKeyOf` of the key. */
-  readonly #records = new Map<string, Read>();
+  /** The latest version of each record, by `mapKeyOf` of the key. */
+  readonly #records = new Map<string, Version>();
+  /** For each object that a read has handed out, the version that it was a part of. */
+  readonly #origins = new Map<object, Version>();
+  readonly #deleted = new Set<string>();
+  #hasUnknownFields = false;
 
   note<V, K>({ values: codec }: Namespace<V, K>, key: Uint8Array, bytes: Uint8Array, decoded: V): void {
-    this.#records.set(mapKeyOf(key), { bytes, codec, received: receive(codec, bytes, decoded), decoded });
+    const id = mapKeyOf(key);
+    const [earlier, received] = [this.#records.get(id), receive(codec, bytes, decoded)];
+    const isSame = earlier?.codec === codec && equalBytes(earlier.stored.value, bytes) && receiveAgain(earlier.received, received, decoded);
+    const version = isSame ? earlier : { stored: { key, value: bytes }, codec, received };
+    this.#records.set(id, version);
+    for (const object of Given.objectsIn(decoded)) this.#origins.set(object, version);
+    this.#hasUnknownFields ||= received !== undefined;
   }
 
   /** After a deletion, a write creates the record anew. */
   forget(key: Uint8Array): void {
-    this.#records.delete(mapKeyOf(key));
+    if (this.#records.delete(mapKeyOf(key))) this.#deleted.add(mapKeyOf(key));
   }
 
-  /** Returns `put`, which encodes `given`, with the unknown fields of the record that it changes. */
+  /** Returns `put`, which encodes `given`, with the unknown fields of the record that it changes, and of the objects that it moves. */
   complete<V, K>(ns: Namespace<V, K>, put: Put, given: V): Put {
     const { key } = put;
-    const record = this.#records.get(mapKeyOf(key));
-    if (record === undefined) return put;
-    const stored = { key, value: record.bytes };
     const codec = ns.values;
-    const change = { given, encoded: put.value, received: record.codec === codec ? record.received : undefined };
-    const value = record.codec === codec && record.received === undefined ? put.value : keepUnknownFields(codec, stored, change);
+    const record = this.#records.get(mapKeyOf(key));
+    const isOwn = record?.codec === codec;
+    const isForeign = (object: object): boolean => this.#isForeignTo(record, object);
+    const change = { given, encoded: put.value, received: isOwn ? record.received : undefined, isForeign };
+    const changed = isOwn && record.received === undefined ? undefined : record?.stored;
+    const value = keepUnknownFields(codec, changed, change, this.#sourcesOf(given, key, codec, isForeign));
+    if (record === undefined) return value === put.value ? put : { ...put, value };
 
     // Such a write has no purpose but to remove those fields, which may be secret, and it must not seem to have done so.
-    const isWrittenBack = value !== put.value && given === record.decoded && put.expiry === 'keep' && !Given.hasUndefined(given);
-    if (isWrittenBack && equalBytes(value, unchanged(ns, stored)))
+    const isWrittenBack =
+      value !== put.value && this.#origins.get(given as object) === record && put.expiry === 'keep' && !Given.hasUndefined(given);
+    if (isWrittenBack && equalBytes(value, unchanged(ns, record.stored)))
       throw new TypeError(
         `set: writing ${quote(key)} back unchanged would keep the fields that its schema does not know; ` +
           'set a field to undefined to remove it, call tx.delete(key) before tx.set to replace the record, or leave out the write',
       );
     const received = value === put.value ? undefined : receiveEncoded(codec, put.value, given);
-    this.#records.set(mapKeyOf(key), { bytes: value, codec, received });
+    this.#records.set(mapKeyOf(key), { stored: { key, value }, codec, received });
     return { ...put, value };
+  }
+
+  #isForeignTo(version: Version | undefined, object: object): boolean {
+    const origin = this.#origins.get(object);
+    if (origin === undefined || origin === version || version?.received?.parts.has(object) === true) return false;
+    // Another codec has read the same record.
+    return version === undefined || origin.codec === version.codec || !equalBytes(origin.stored.key, version.stored.key);
+  }
+
+  /** Fields do not go to a space with another codec, whose schema may be there to keep them out. */
+  #sourcesOf(given: unknown, key: Uint8Array, codec: object, isForeign: (object: object) => boolean): Source[] {
+    if (!this.#hasUnknownFields) return [];
+    const origins = new Set(
+      Given.objectsIn(given)
+        .values()
+        .filter(isForeign)
+        .map((object) => this.#origins.get(object) as Version),
+    );
+    const isReplaced = ({ stored }: Version): boolean => equalBytes(stored.key, key) && this.#deleted.has(mapKeyOf(key));
+    return [...origins]
+      .filter((origin) => origin.codec === codec && origin.received !== undefined && !isReplaced(origin))
+      .map((origin) => ({ stored: origin.stored, received: origin.received, isForeign: (object) => this.#isForeignTo(origin, object) }));
   }
 }
 

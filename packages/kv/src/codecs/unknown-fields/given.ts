@@ -24,6 +24,11 @@ export class Given {
     return this.#sources;
   }
 
+  /** Returns the objects in a value, at any depth. */
+  static objectsIn(value: unknown): ReadonlySet<object> {
+    return new Given(value, undefined).#visited;
+  }
+
   /** Returns whether a value sets any field to `undefined`. */
   static hasUndefined(value: unknown): boolean {
     return new Given(value, undefined).#strays.size > 0;

@@ -13,6 +13,7 @@
 import { equalBytes, quote } from '@distrokv/base';
 import { KvError } from '../../errors.ts';
 import { nameOf } from '../fields.ts';
+import { findDifference } from '../strict/plain-data.ts';
 import { Given } from './given.ts';
 import { type Fields, partOf, recordsIn, setField } from './parts.ts';
 import { type Field, type Stripping, compareWithOutput, conversionsAmong, ignoredAmong, resave, toggleField } from './probes.ts';
@@ -30,13 +31,20 @@ export interface Change {
   readonly encoded: Uint8Array;
   /** Absent if the caller has read the record in another call. */
   readonly received?: Received | undefined;
+  /** Returns whether the caller has received an object as a part of another record. */
+  readonly isForeign?: (object: object) => boolean;
+}
+
+/** A record from which the caller has taken objects into the value that it stores. */
+export interface Source extends Pick<Change, 'received' | 'isForeign'> {
+  readonly stored: Pair;
 }
 
 /** A value as it was handed to the caller, who may modify it. */
 export interface Received {
   readonly seen: unknown;
   /** For each of the caller's objects, its part of `seen`. */
-  readonly parts: ReadonlyMap<object, Fields>;
+  readonly parts: Map<object, Fields>;
 }
 
 /** A fault of a `rewrite`, rather than of one record. */
@@ -71,24 +79,42 @@ export function receiveEncoded(codec: Encoding, encoded: Uint8Array, value: unkn
   return { seen, parts: new Map(new Given(value, seen).sources.entries().map(([part, object]) => [object, part])) };
 }
 
-/** Returns the encoded value with the unknown fields of `stored`. Throws KvError `refused` if it cannot tell where one belongs. */
-export function keepUnknownFields(codec: Encoding, stored: Pair | undefined, change: Change): Uint8Array {
+/** Adds the objects of `value`, which was read from the same bytes. Returns false if it differs, as a computed default makes it. */
+export function receiveAgain(earlier: Received | undefined, later: Received | undefined, value: unknown): boolean {
+  if (earlier === undefined || later === undefined) return earlier === later;
+  if (findDifference(earlier.seen, later.seen) !== undefined) return false;
+  for (const [part, object] of new Given(value, earlier.seen).sources) earlier.parts.set(object, part);
+  return true;
+}
+
+/**
+ * Returns the encoded value with the unknown fields of `stored`, and with those that its objects bring from `sources`.
+ * Throws KvError `refused` if it cannot tell where one belongs.
+ */
+export function keepUnknownFields(codec: Encoding, stored: Pair | undefined, change: Change, sources: readonly Source[] = []): Uint8Array {
   const stripping = strippingOf(codec);
-  if (stripping === undefined || stored === undefined) return change.encoded;
-  const { changed, kept, doubtful } = placeUnknownFields(stripping, stored.value, change);
-  if (doubtful !== undefined) {
-    const problem = `${describe(stored, doubtful)}, and this change may have moved or replaced the object that has it`;
-    throw new KvError('refused', `${problem}; ${REMEDIES} in the new value`, { key: stored.key });
-  }
+  if (stripping === undefined) return change.encoded;
+  let data: unknown;
+  const changed = (): unknown => (data ??= stripping.parse(change.encoded));
+  const keptOf = (record: Pair, seenAs: Change, isElsewhere: boolean): Placement['kept'] => {
+    const { kept, doubtful } = placeUnknownFields(stripping, record.value, seenAs, changed, isElsewhere);
+    if (doubtful === undefined) return kept;
+    const problem = `${describe(record, doubtful)}, and this change may have moved or replaced the object that has it`;
+    throw new KvError('refused', `${problem}; ${REMEDIES} in the new value`, { key: record.key });
+  };
+  const kept = [
+    ...sources.flatMap((source) => keptOf(source.stored, { ...change, ...source }, true)),
+    ...(stored === undefined ? [] : keptOf(stored, change, false)),
+  ];
   for (const { target, name, value } of kept) setField(target, name, value);
-  return kept.length === 0 ? change.encoded : stripping.write(changed);
+  return kept.length === 0 ? change.encoded : stripping.write(changed());
 }
 
 /** A rewrite that leaves out an unknown field may mean to remove it, or may never have heard of it. So it must remove each by name. */
 export function checkRewriteNamesFields(codec: Encoding, stored: Pair, change: Change): void {
   const stripping = strippingOf(codec);
   if (stripping === undefined) return;
-  const { kept, doubtful } = placeUnknownFields(stripping, stored.value, change);
+  const { kept, doubtful } = placeUnknownFields(stripping, stored.value, change, () => stripping.parse(change.encoded), false);
   const field = doubtful ?? kept[0];
   if (field !== undefined) throw new UnnamedFieldError(`rewrite: ${describe(stored, field)}; ${REMEDIES} in the function's result`);
 }
@@ -97,14 +123,19 @@ const describe = ({ key }: Pair, { path }: Field): string => `${quote(key)} has 
 const REMEDIES = 'to keep the field, add it to the schema, and to remove it, set it to undefined';
 
 interface Placement {
-  /** The changed data, which has the targets. */
-  readonly changed?: unknown;
   readonly kept: readonly (Field & { readonly target: Fields })[];
   readonly doubtful?: Field;
 }
 
-function placeUnknownFields(stripping: Stripping, storedBytes: Uint8Array, change: Change): Placement {
-  const { received } = change;
+/** `changedData` returns the parsed `change.encoded`, which has the targets. */
+function placeUnknownFields(
+  stripping: Stripping,
+  storedBytes: Uint8Array,
+  change: Change,
+  changedData: () => unknown,
+  isElsewhere: boolean,
+): Placement {
+  const { received, isForeign } = change;
   const seen = received === undefined ? readAgain(stripping, storedBytes) : received.seen;
   if (seen === undefined) return { kept: [] };
   const stored = stripping.parse(storedBytes);
@@ -112,10 +143,12 @@ function placeUnknownFields(stripping: Stripping, storedBytes: Uint8Array, chang
   const unknown = ignoredAmong(stripping, stored, stripped, (field) => toggleField(field.stored, field));
   if (unknown.length === 0) return { kept: [] };
 
-  const changed = stripping.parse(change.encoded);
+  const changed = changedData();
   const given = new Given(change.given, changed);
   const successors = findSuccessors(seen, changed, {
     passedBack: received && passedBack(received, given),
+    foreign: isForeign === undefined ? [] : [...given.sources].flatMap(([place, object]) => (isForeign(object) ? [place] : [])),
+    isElsewhere,
     isDisplaced: (item) => given.isDisplaced(item),
     storedOf: (object) => origins.get(object),
     isCopy: (object) => given.isShared(object),
@@ -147,7 +180,7 @@ function placeUnknownFields(stripping: Stripping, storedBytes: Uint8Array, chang
     }
   }
   // A field must not override the change, as the stale one of a field's two names could.
-  return { changed, kept: ignoredAmong(stripping, changed, kept, (field) => toggleField(field.target, field)) };
+  return { kept: ignoredAmong(stripping, changed, kept, (field) => toggleField(field.target, field)) };
 }
 
 /** Returns undefined if the record has no unknown fields. One that the schema rejects has not been read, and is being replaced. */

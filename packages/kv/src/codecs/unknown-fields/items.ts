@@ -16,9 +16,11 @@ const MAX_DEPTH = 3;
 export function positionsIn(output: readonly unknown[], input: readonly unknown[]): (number | undefined)[] {
   const positions: (number | undefined)[] = [...input.keys()];
   if (input.length !== output.length) return positions.fill(undefined);
-  const misplaced = input
+  const differing = input
     .flatMap((item, at) => (isObject(item) ? [{ at, from: leavesOf(item), to: leavesOf(output[at]) }] : []))
-    .filter(({ from, to }) => from.entries().some(([path, leaf]) => to.has(path) && to.get(path) !== leaf));
+    .filter(isContradicted);
+  const outputs = new Set(differing.flatMap(({ to }) => [...to.values()]));
+  const misplaced = differing.map((item) => ({ ...item, from: withDatesAsIn(outputs, item.from) })).filter(isContradicted);
   // A single item has no other to change places with.
   if (misplaced.length < 2) return positions;
 
@@ -31,6 +33,19 @@ export function positionsIn(output: readonly unknown[], input: readonly unknown[
   }
   for (const { at } of misplaced) positions[at] = undefined;
   return positions;
+}
+
+const isContradicted = ({ from, to }: { readonly from: Leaves; readonly to: Leaves }): boolean =>
+  from.entries().some(([path, leaf]) => to.has(path) && to.get(path) !== leaf);
+
+/** A schema may have read a text or a number as a date, which the output has in its usual form. */
+function withDatesAsIn(outputs: ReadonlySet<unknown>, leaves: Leaves): Leaves {
+  const asOutput = (leaf: unknown): unknown => {
+    if (outputs.has(leaf) || (typeof leaf !== 'string' && typeof leaf !== 'number')) return leaf;
+    const date = new Date(leaf);
+    return !Number.isNaN(date.getTime()) && outputs.has(date.toJSON()) ? date.toJSON() : leaf;
+  };
+  return new Map(leaves.entries().map(([path, leaf]) => [path, asOutput(leaf)]));
 }
 
 function leavesOf(item: unknown): Leaves {

@@ -5,11 +5,12 @@
 // 1. An object that is still under its key, or unchanged at its position in a list, has stayed. It may have been edited, unless its old
 //    contents have turned up elsewhere, its new ones come from elsewhere, or the schema takes it for another member of a union.
 // 2. An object that has left its place has moved, if an equal one has arrived in a place that was empty.
-// 3. Otherwise it has been removed, unless an object has arrived that it may have become: one in its list, or with one of its values.
+// 3. Otherwise it has been removed, unless an object has arrived that it may have become: one with one of its values, or,
+//    if the call has handed out no objects, any in its list.
 //
 // Whatever fits none of these is in doubt, and so is everything within it.
 import { isRecord } from '../fields.ts';
-import { type Fields, Fingerprints, entriesOf, isObject, itemsOf, partOf } from './parts.ts';
+import { type Fields, Fingerprints, entriesOf, isObject, itemsOf, partOf, recordsIn } from './parts.ts';
 
 /** The object after the change, or the objects that it may be. Many objects share a group of candidates. One that is gone has none. */
 export type Successor = { readonly certain: readonly Fields[] } | { readonly candidates: readonly (readonly Fields[])[] };
@@ -22,6 +23,10 @@ export interface Edit {
 export interface Evidence {
   /** The objects that the caller has passed back, each with its places after the change. Undefined if the call has handed out none. */
   readonly passedBack: ReadonlyMap<Fields, readonly Fields[]> | undefined;
+  /** The places of the objects that the caller has received as parts of other records. */
+  readonly foreign: readonly Fields[];
+  /** Whether the change is to another record, in which only the objects that were passed back, and their parts, have successors. */
+  readonly isElsewhere: boolean;
   /** Returns whether the caller may have put an item at another position than the one that it has after the change. */
   readonly isDisplaced: (item: unknown) => boolean;
   /** Returns an object with its unknown fields, in which two equal ones may differ. */
@@ -54,7 +59,7 @@ class Comparison {
   readonly #arrived: Place[] = [];
   readonly #doubted = new Set<Place | undefined>();
   /** The objects that were passed back, before and after the change. They take no part in the comparison of contents. */
-  readonly #identified = new Set<unknown>();
+  readonly #identified: Set<unknown>;
   /** The lists with a new item that may be an edit of an old one. */
   readonly #editedLists = new Set<unknown>();
   /** For an object that was passed back in another place, the new one under its old key, if that may be its edited copy. */
@@ -62,9 +67,10 @@ class Comparison {
 
   constructor(before: unknown, after: unknown, evidence: Evidence) {
     this.#evidence = evidence;
+    this.#identified = new Set(evidence.foreign);
     const passedBack = [...(evidence.passedBack ?? [])];
     for (const [object, places] of passedBack) for (const each of [object, ...places]) this.#identified.add(each);
-    this.#pair(before, after, undefined);
+    if (!evidence.isElsewhere) this.#pair(before, after, undefined);
     for (const [object, [place]] of passedBack) if (place !== undefined) this.#stay(object, place, undefined);
     const allEdits = this.#stayed.filter((place) => this.#prints.of(place.before) !== this.#prints.of(place.after));
     const edits = allEdits.filter((edit) => !this.#identified.has(edit.before));
@@ -186,8 +192,9 @@ class Comparison {
 
   /** What an object shares with one that it may have become. */
   #traitsOf({ object, list }: Place): unknown[] {
-    const values = Object.entries(object).map(([name, value]) => `${this.#prints.of(value)} ${name}`);
-    return list === undefined ? values : [...values, list];
+    const valuesOf = (each: Fields): string[] => Object.entries(each).map(([name, value]) => `${this.#prints.of(value)} ${name}`);
+    if (list === undefined) return valuesOf(object);
+    return this.#evidence.passedBack === undefined ? [...valuesOf(object), list] : recordsIn(object).flatMap(valuesOf);
   }
 
   /** Adds the objects in `value` to `places`, except those that were passed back. */
