@@ -336,6 +336,8 @@ test('a new item may be a copy of a removed one only if they share a value', asy
   const parts = strict(z.array(z.object({ id: z.int(), part: z.object({ size: z.int() }) })));
   const resize = (old: { id: number }[]) => old.map(({ id }) => ({ id, part: { size: 2 } }));
   await assert.rejects(afterUpdate(kv, parts, [{ id: 1, part: { size: 1, x: 1 } }], resize), { code: 'refused' });
+  const cleaned = { id: 1, part: { size: 2, x: undefined } };
+  assert.deepEqual(await afterUpdate(kv, parts, [{ id: 1, part: { size: 1, x: 1 } }], () => [cleaned]), [{ id: 1, part: { size: 2 } }]);
 });
 
 test('they stay with items that differ only in dates which were stored in another form', async (t) => {

@@ -42,6 +42,8 @@ interface Place {
   readonly parent: Place | undefined;
   /** The list, after the change, that the object has left or joined. */
   readonly list?: unknown;
+  /** The key of the object, or of its list, if its parent has left or arrived too. */
+  readonly key?: unknown;
 }
 
 /** Returns the successor of each object in `before`. It takes linear time. */
@@ -166,8 +168,11 @@ class Comparison {
 
     const moved = new Set(moves.values());
     const newByTrait = new Map<unknown, Fields[]>();
-    for (const place of this.#arrived)
-      if (!moved.has(place.object)) for (const trait of this.#traitsOf(place)) newByTrait.getOrInsert(trait, []).push(place.object);
+    const newByKey = new Map<unknown, Fields[]>();
+    for (const place of this.#arrived.filter(({ object }) => !moved.has(object))) {
+      for (const trait of this.#traitsOf(place)) newByTrait.getOrInsert(trait, []).push(place.object);
+      if (place.key !== undefined) newByKey.getOrInsert(place.key, []).push(place.object);
+    }
 
     for (const place of this.#left) {
       const { object, parent } = place;
@@ -180,7 +185,11 @@ class Comparison {
       // Of several objects that are alike in every field, any may count as the one that was removed.
       const isSurplus = moves.has(object) && move === undefined;
       const equals = [isSurplus ? undefined : arrivals.get(print), editedTo.get(print)];
-      const candidates = [...equals, ...this.#traitsOf(place).map((trait) => newByTrait.get(trait))].filter((group) => group !== undefined);
+      // If the parent may have been copied, so may this part, even with other values.
+      const namesakes = this.#doubted.has(parent) ? newByKey.get(place.key) : undefined;
+      const candidates = [...equals, namesakes, ...this.#traitsOf(place).map((trait) => newByTrait.get(trait))].filter(
+        (group) => group !== undefined,
+      );
       if (candidates.length > 0) this.#doubted.add(place);
       this.successors.set(object, { candidates });
     }
@@ -198,12 +207,12 @@ class Comparison {
   }
 
   /** Adds the objects in `value` to `places`, except those that were passed back. */
-  #collect(places: Place[], value: unknown, parent: Place | undefined, list?: unknown): void {
+  #collect(places: Place[], value: unknown, parent: Place | undefined, list?: unknown, key?: unknown): void {
     if (this.#identified.has(value)) return;
-    const place = isRecord(value) ? { object: value, parent, list } : undefined;
+    const place = isRecord(value) ? { object: value, parent, list, key } : undefined;
     if (place !== undefined) places.push(place);
-    for (const item of itemsOf(value) ?? []) this.#collect(places, item, parent, list);
-    for (const [, part] of entriesOf(value)) this.#collect(places, part, place ?? parent);
+    for (const item of itemsOf(value) ?? []) this.#collect(places, item, parent, list, key);
+    for (const [name, part] of entriesOf(value)) this.#collect(places, part, place ?? parent, undefined, name);
   }
 
   #byContents<T>(values: readonly T[]): Map<number, T[]> {
