@@ -303,7 +303,14 @@ test('an object that a transaction writes under another key brings its own, and 
 
 test('an object keeps them although the transaction reads its key again', async (t) => {
   const { kv } = await setUp(t);
-  const rereads: readonly CartChange[] = [(tx) => tx.get('a'), (tx) => tx.list(), (tx, a) => (tx.set('a', a), tx.get('a'))];
+  const rereads: readonly CartChange[] = [
+    (tx) => tx.get('a'),
+    (tx) => tx.list(),
+    (tx, a) => {
+      tx.set('a', a);
+      return tx.get('a');
+    },
+  ];
   const jam = { sku: 'jam', n: 1 };
   for (const reread of rereads) {
     const stored = await afterTransaction(kv, ada, bob, async (tx, a, b) => {

@@ -1,5 +1,5 @@
 // Follows the items of a list through a schema, which may sort them.
-import { isDate } from '../../date.ts';
+import { dateAt, isDate, unixMsOf } from '../../date.ts';
 import { temporalTypeOf } from '../../temporal.ts';
 import { isRecord } from '../fields.ts';
 import { isObject, itemsOf } from './parts.ts';
@@ -41,8 +41,8 @@ const isContradicted = ({ from, to }: { readonly from: Leaves; readonly to: Leav
 /** A schema may have read a text or a number as a date, which the output has in its usual form. */
 function withDatesAsIn(outputs: ReadonlySet<unknown>, leaves: Leaves): Leaves {
   const asOutput = (leaf: unknown): unknown => {
-    if (outputs.has(leaf) || (typeof leaf !== 'string' && typeof leaf !== 'number')) return leaf;
-    const date = new Date(leaf);
+    if (outputs.has(leaf)) return leaf;
+    const date = dateAt(typeof leaf === 'number' ? leaf : unixMsOf(leaf));
     return !Number.isNaN(date.getTime()) && outputs.has(date.toJSON()) ? date.toJSON() : leaf;
   };
   return new Map(leaves.entries().map(([path, leaf]) => [path, asOutput(leaf)]));
