@@ -162,18 +162,76 @@ test('neither the parent of a backup, the directory of a timeline nor a link tha
   assert.deepEqual(await run('second', 'b', { to: join(path, 'new/shop'), restore: true }), ['b']);
 });
 
-test('a directory that was restored from a snapshot is used once', async (t) => {
-  const { path, run } = hostOf(t);
-  await run('earlier', 'given up');
-  {
-    await using kv = await open(join(path, 'seed'));
-    await kv.set('seed', '');
-    await kv.saveSnapshot(join(path, 'seed.db'));
+test('a snapshot seeds a store once, also if it is restored anew or the store moves, and another snapshot is refused', async (t) => {
+  const { path, to, run } = hostOf(t);
+  for (const name of ['seed', 'other']) {
+    await using kv = await open(join(path, name));
+    await kv.set(name, '');
+    await kv.saveSnapshot(join(path, `${name}.db`));
   }
-  await outputOf(new Distrokv(['snapshot', 'restore', join(path, 'seed.db'), '--data-dir', join(path, 'first')]));
-  fs.cpSync(join(path, 'first'), join(path, 'second'), { recursive: true });
+  const build = (name: string, directory: string) =>
+    outputOf(new Distrokv(['snapshot', 'restore', join(path, `${name}.db`), '--data-dir', join(path, directory)]));
+  await Promise.all([build('seed', 'first'), build('seed', 'rebuilt'), build('other', 'changed')]);
+  fs.cpSync(join(path, 'first'), join(path, 'copy'), { recursive: true });
   assert.deepEqual(await run('first', 'a'), ['a', 'seed']);
-  assert.deepEqual(await run('second', 'b'), ['a', 'b', 'seed']);
+  assert.deepEqual(await run('rebuilt', 'b'), ['a', 'b', 'seed']);
+  await assert.rejects(run('changed'), { code: 'refused', message: /does not descend from/ });
+
+  const moved = { to: join(path, 'moved'), restore: true };
+  await outputOf(new Distrokv(['restore', to, '--data-dir', join(path, 'laptop')]));
+  await run('laptop', undefined, moved);
+  assert.deepEqual(await run('copy', undefined, moved), ['a', 'b', 'seed']);
+});
+
+test('after a move, a directory of the former target is set aside, unless it has writes that the store lacks', async (t) => {
+  const { path, to, run } = hostOf(t);
+  const moved = { to: join(path, 'moved'), restore: true };
+  {
+    await using kv = await open(join(path, 'image'));
+    await kv.set('seed', '');
+  }
+  fs.cpSync(join(path, 'image'), join(path, 'earlier'), { recursive: true });
+  await run('earlier', 'a');
+  await run('last', 'b');
+  await outputOf(new Distrokv(['restore', to, '--data-dir', join(path, 'laptop')]));
+  fs.cpSync(join(path, 'last'), join(path, 'ahead'), { recursive: true });
+  await run('ahead', 'late');
+  await run('laptop', 'c', moved);
+  for (const directory of ['last', 'earlier', 'image']) assert.deepEqual(await run(directory, undefined, moved), ['a', 'b', 'c', 'seed']);
+  await assert.rejects(run('ahead', undefined, moved), { code: 'refused', message: /another store/ });
+});
+
+test('a dry run does not promise a revision that the backup lacks', async (t) => {
+  const { path, to } = hostOf(t);
+  await using kv = await open(join(path, 'data'), { backup: { to, restore: true } });
+  // With its first head, the copy is what a kill leaves behind.
+  const [head, copy] = [join(...timelinesIn(to), 'head'), join(path, 'copy')];
+  const first = fs.readFileSync(join(to, head));
+  const revision = await kv.set('a', '');
+  fs.cpSync(to, copy, { recursive: true, filter: (name) => !name.endsWith('.tmp') });
+  fs.writeFileSync(join(copy, head), first);
+  const dryRun = (wanted: number) =>
+    outputOf(new Distrokv(['restore', copy, '--revision', String(wanted), '--dry-run', '--data-dir', join(path, 'unused')]));
+  await Promise.all([dryRun(revision), assert.rejects(dryRun(revision + 1), /before revision/)]);
+});
+
+test('a replaced shared store warns once, and a process that opens it waits for the next application', async (t) => {
+  const { path, to, run } = hostOf(t);
+  const directory = join(path, 'old');
+  const warnings: string[] = [];
+  const options = { shared: true, backup: { to, restore: true }, onWarning: ({ code }: KvWarning) => warnings.push(code) };
+  const old = await open(directory, options);
+  await run('new', 'a');
+  for (const key of ['b', 'c', 'd']) await assert.rejects(old.set(key, ''), { code: 'replaced' });
+  assert.equal(warnings.filter((code) => code === 'replaced').length, 1);
+
+  // Like an application that is starting, the old one has the store open, and does not run it.
+  const opening = open(directory, { shared: true });
+  await Promise.race([opening, sleep(200)]);
+  await using _application = await open(directory, options);
+  await using helper = await opening;
+  assert.equal(await helper.get('a'), '');
+  await old.close();
 });
 
 for (const shared of [false, true])
@@ -191,8 +249,16 @@ for (const shared of [false, true])
 
     await assert.rejects(open(directory, { shared }), { code: 'replaced', message: /SUPERSEDED/ });
     {
+      const command = (...args: string[]) => outputOf(new Distrokv([...args, '--data-dir', directory]));
+      if (!shared)
+        for (const args of [
+          ['get', 'a'],
+          ['snapshot', 'save', join(path, 'old.db')],
+        ])
+          await command(...args);
       await using reader = await open(directory, { readOnly: true });
       assert.equal(await reader.get('a'), '');
+      if (!shared) await assert.rejects(command('put', 'b', 'c'), /SUPERSEDED/);
     }
     await run('old');
     await (await open(directory)).close();

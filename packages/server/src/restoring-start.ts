@@ -19,8 +19,9 @@ import { install } from './data-dir/install.ts';
 import type { Lineage } from './data-dir/new-history.ts';
 import { nextKeptPath } from './data-dir/set-aside.ts';
 import { beforeFirstStart } from './first-start.ts';
+import { ancestryOf } from './operations/backup/ancestry.ts';
 import { Archive, callTimeoutMs } from './operations/backup/archive.ts';
-import { StaleDirectoryError, seedsIn } from './operations/backup/check-directory.ts';
+import { StaleDirectoryError } from './operations/backup/check-directory.ts';
 import { RefusedTargetError, checkNoBackupBelow, hasEarlierBackup } from './operations/backup/check-target.ts';
 import { type RestorePlan, planRestore } from './operations/backup/restore-plan.ts';
 import { ReplacedError, claimRun, retryAfterClaim } from './operations/backup/run-claims.ts';
@@ -165,7 +166,7 @@ class Restore {
         staged = plan.cluster;
         index = await this.#catchUpFully(plan.cluster);
       }
-      return { plan, timelines, lineage: { origin: 'restore', parent: { id: plan.cluster, index }, run, seeds: seedsIn(timelines) } };
+      return { plan, timelines, lineage: { origin: 'restore', parent: { id: plan.cluster, index }, run, ...ancestryOf(timelines) } };
     });
   }
 

@@ -32,7 +32,11 @@ export async function backupSettings(
     restores: restore,
     waits: wait,
     onNotice: ({ kind, message }) => {
-      if (kind === 'replaced') replaced.abort(new KvError('replaced', message, { reason: 'stopped' }));
+      if (kind === 'replaced') {
+        // In a shared store, each attempt to take over finds the successor again.
+        if (replaced.signal.aborted) return;
+        replaced.abort(new KvError('replaced', message, { reason: 'stopped' }));
+      }
       warn(env, { code: NOTICE_CODES[kind], message, fields: { path: dataDirectory, to: place.title } });
     },
     onFailure: ({ message, error, isAtStop }) =>

@@ -31,7 +31,7 @@ const MAX_CLOCK_REVISION = 2 ** 47;
 const REVISION_BUMP = 1_000_000_000;
 
 /** Where the data of a new history comes from. */
-export type Lineage = Pick<TimelineRecord, 'origin' | 'parent' | 'run' | 'seeds'>;
+export type Lineage = Pick<TimelineRecord, 'origin' | 'parent' | 'run' | 'seeds' | 'sources'>;
 
 export interface NewHistory {
   readonly lineage: Lineage;

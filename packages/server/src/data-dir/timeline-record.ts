@@ -26,7 +26,15 @@ export interface RevisionRaise {
   readonly compacts?: boolean;
 }
 
-export interface TimelineRecord {
+/** What a store has gone on from. It outlasts timelines and targets (`operations/backup/check-directory.ts`). */
+export interface Ancestry {
+  /** The directories from elsewhere that its runs have begun on. A restored snapshot names only itself, by its hash. */
+  readonly seeds?: readonly string[] | undefined;
+  /** Maps the series of each target that it was taken from to the revision that it had there. */
+  readonly sources?: Readonly<Record<string, number>> | undefined;
+}
+
+export interface TimelineRecord extends Ancestry {
   /** 32 hexadecimal digits. Undefined until a leader has generated the ID. */
   readonly id?: string | undefined;
   readonly origin: TimelineOrigin;
@@ -34,8 +42,6 @@ export interface TimelineRecord {
   readonly parent?: { readonly id: string; readonly index: number } | undefined;
   /** For a store that restores itself, the only run that writes to this timeline (`operations/backup/run-claims.ts`). */
   readonly run?: string | undefined;
-  /** Set with `run`: the directories from elsewhere that this store's runs have begun on (`operations/backup/check-directory.ts`). */
-  readonly seeds?: readonly string[] | undefined;
   /** Set by a restore. It has no meaning once the log has an entry. */
   readonly raise?: RevisionRaise | undefined;
 }

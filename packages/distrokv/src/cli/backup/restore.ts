@@ -134,7 +134,11 @@ export function reportRestored(host: Host, { target: { member }, restored, isJso
   host.stdout.write(`${lines.join('\n')}\n`);
 }
 
-async function describePlan(host: Host, source: Source, { cluster, copy, pieces, end, moment, shortfall }: RestorePlan): Promise<void> {
+async function describePlan(host: Host, source: Source, plan: RestorePlan): Promise<void> {
+  const { cluster, copy, pieces, end, moment, shortfall } = plan;
+  // The names of a run's last segments understate their revisions, so only a replay shows whether they reach this one.
+  if (shortfall === undefined && moment.revision !== undefined && moment.revision > end.revision)
+    await withRebuiltStore(host, source, { plan }, () => Promise.resolve());
   const baseBytes = await withTargetErrors(source, baseBackupSize(source.archive, copy.name));
   const logBytes = pieces.reduce((sum, segment) => sum + segment.bytes, 0);
   warnOfShortfall(host, source, shortfall);

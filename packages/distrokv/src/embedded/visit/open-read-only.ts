@@ -29,16 +29,10 @@ const REFUSAL = 'the store is open with { readOnly: true }: to write, open it wi
 /** Rejects with a KvError, or with a TypeError if the options are invalid. The caller keeps the process alive meanwhile. */
 export async function openReadOnly(outer: Env, path: string, options: OpenOptions): Promise<SharedClient & Pick<StoreParts, 'env'>> {
   const { signal, memoryLimit, maxTxnOps, maxRequestBytes } = options;
-  const obstacle = await findObstacle(path, 'keeps-level', 'use connect instead');
+  const obstacle = await findObstacle(path, 'only-reads', 'use connect instead');
   if (obstacle) throw new KvError('refused', `cannot open the store: ${path} ${obstacle.reason}`);
   const limits = { memoryLimit, maxTxnOps, maxRequestBytes };
-  const visit = await StoreVisit.begin(outer, {
-    path,
-    use: 'keeps-level',
-    readsOnly: true,
-    limits,
-    warn: (message) => outer.warn?.(message),
-  });
+  const visit = await StoreVisit.begin(outer, { path, use: 'only-reads', limits, warn: (message) => outer.warn?.(message) });
   const { env } = visit;
   const localServer: LocalServer = {
     connect: () => visit.connect(),

@@ -9,7 +9,7 @@
 import type { LocalServer } from '@distrokv/client';
 import { type Env, type Socket, type Timer, watchPresence } from '@distrokv/env';
 import { KvError } from '@distrokv/kv';
-import { type ServerConfig, hasStartedBefore } from '@distrokv/server';
+import { type ServerConfig, checkNotSuperseded, hasStartedBefore } from '@distrokv/server';
 import { memberConfig } from '../member-config.ts';
 import { Election } from '../shared/election.ts';
 import { toOpenError } from '../start-member.ts';
@@ -27,6 +27,7 @@ export class StoreVisit implements LocalServer {
   readonly env: Env;
   readonly #root: RootGuard | undefined;
   readonly #election: Election;
+  readonly #hasApplication: () => Promise<boolean>;
   readonly #poll: Timer;
   #connecting: Promise<unknown> = Promise.resolve();
   #hasEnded = false;
@@ -38,6 +39,8 @@ export class StoreVisit implements LocalServer {
     try {
       await hasStartedBefore(env.fs, config.dataDirectory); // Rejects another program's directory before it is changed.
       await env.fs.makeDirectory(`${config.dataDirectory}/.shared`);
+      // A visitor that only reads may be running the member, which would then accept this one's writes.
+      if (!(await visit.#hasApplication())) await checkNotSuperseded({ env, config });
       return visit;
     } catch (error) {
       await visit.end();
@@ -49,7 +52,7 @@ export class StoreVisit implements LocalServer {
     const directory = `${config.dataDirectory}/.shared`;
     this.#root = guardRootFiles(warn, env, config.dataDirectory);
     this.env = this.#root?.env ?? env;
-    const givesWay = watchPresence(`${directory}/processes`);
+    const givesWay = (this.#hasApplication = watchPresence(`${directory}/processes`));
     // The owner sweeps when it has started, and then once a second.
     const presence = { sweep: async () => this.#root?.handBack() };
     this.#election = new Election({ env: this.env, config, directory, presence, givesWay }, () => {});
@@ -86,11 +89,11 @@ export class StoreVisit implements LocalServer {
   }
 }
 
-async function configOf({ path, use, readsOnly = false, limits = {} }: VisitOptions): Promise<ServerConfig> {
+async function configOf({ path, use, limits = {} }: VisitOptions): Promise<ServerConfig> {
   const { autoCompaction: _, ...ofOpen } = await memberConfig(path, limits);
   const config = { ...ofOpen, terms: { ...OPEN_TERMS, needsPeerPort: ': start the cluster, and use --endpoints instead of --data-dir' } };
   if (use === 'may-create') return config;
-  const level = { holdsFeatureLevel: use === 'keeps-level', keepsRestoredHistory: true };
+  const level = { holdsFeatureLevel: use !== 'may-raise-level', keepsRestoredHistory: true };
   // A server's alarm may be about a quota that this member does not know.
-  return { ...config, ...level, snapshotCatchUpEntries: KEPT_LOG_ENTRIES, autoDisarm: false, servesOnlyReads: readsOnly };
+  return { ...config, ...level, snapshotCatchUpEntries: KEPT_LOG_ENTRIES, autoDisarm: false, servesOnlyReads: use === 'only-reads' };
 }

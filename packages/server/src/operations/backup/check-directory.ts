@@ -3,13 +3,17 @@
 // The directory may be a leftover of an earlier run, or a copy inside an image. Going on from it would take back the writes that
 // were acknowledged since. The start then sets it aside, and restores the backup (`restoring-start.ts`).
 //
-// A directory from elsewhere, such as a seeded or restored one, may begin a run once. Every later head names it as a seed, so that
-// its copies are recognized even when the timeline that it began has been pruned.
+// A directory from elsewhere, such as a seeded one, may begin a target's first run. Every later head names it in its `Ancestry`, so
+// that its copies are recognized even when the timeline that it began has been pruned, or the store has moved to another target.
+//
+// From then on, only a directory that descends from the store may replace it, such as one that an operator has restored from its
+// backup. Any other is refused, because nothing tells an operator's choice from a seed that a build has made anew.
 import { hex } from '@distrokv/base';
 import type { Store } from '@distrokv/mvcc';
 import { ServerError } from '../../common/errors.ts';
-import { timelineOf } from '../../data-dir/timeline-record.ts';
-import { anotherStoreError, checkTarget } from './check-target.ts';
+import { type TimelineRecord, timelineOf } from '../../data-dir/timeline-record.ts';
+import { ancestryOf } from './ancestry.ts';
+import { RefusedTargetError, anotherStoreError, checkTarget } from './check-target.ts';
 import { ForkDetectedError, LogShipper, type LogShipperOptions } from './log-shipper.ts';
 import { listClaims, seriesOf } from './run-claims.ts';
 import { type Timeline, isSuperseded, listTimelines } from './timelines.ts';
@@ -37,16 +41,23 @@ export async function checkDirectory(options: LogShipperOptions): Promise<Timeli
   if (record.id !== undefined && record.run === undefined && isKnown && rivals.some(({ head }) => head?.run !== undefined))
     throw new StaleDirectoryError(archive.title);
   const seed = seedOf(store);
-  if (own === undefined && seed !== undefined && seedsIn(rivals).includes(seed)) throw new StaleDirectoryError(archive.title);
+  const { seeds = [], sources = {} } = ancestryOf(rivals);
+  if (own === undefined && seed !== undefined && seeds.includes(seed)) throw new StaleDirectoryError(archive.title);
   await checkTarget(archive, record);
 
   const { run, parent } = record;
   if (run !== undefined && (await ranElsewhere(options, timelines))) {
     // Its timeline has been pruned, or it has used another target. It may return from there if this one has not gone on meanwhile.
     const comparable = rivals.filter(({ head }) => head?.run === undefined || seriesOf(head.run) === seriesOf(run));
+    const isBehind = store.state.revision <= (sources[seriesOf(run)] ?? -1) || comparable.some((rival) => isLater(rival, store, own));
     if (rivals.some(({ id, end }) => id !== parent?.id || end.index > parent.index))
-      throw comparable.some((rival) => isLater(rival, store, own)) ? new StaleDirectoryError(archive.title) : anotherStoreError(archive);
+      throw isBehind ? new StaleDirectoryError(archive.title) : anotherStoreError(archive);
   } else if (rivals.some((rival) => isLater(rival, store, own))) throw new StaleDirectoryError(archive.title);
+  if (run === undefined && rivals.some(({ head }) => head?.restoresItself === true) && !descendsFrom(record, timelines))
+    throw new RefusedTargetError(
+      (terms) =>
+        `${archive.title} holds a store that the data directory does not descend from: to go on with that store, start with an empty directory; to use this directory instead, choose another ${terms.backupTo}`,
+    );
 
   // The directory may have been copied before its run ended.
   if (own !== undefined)
@@ -54,6 +65,12 @@ export async function checkDirectory(options: LogShipperOptions): Promise<Timeli
       throw error instanceof ForkDetectedError ? new StaleDirectoryError(archive.title) : error;
     });
   return timelines;
+}
+
+function descendsFrom({ id, parent, sources = {} }: TimelineRecord, timelines: readonly Timeline[]): boolean {
+  return timelines.some(
+    (each) => each.id === id || each.id === parent?.id || (each.head?.run !== undefined && seriesOf(each.head.run) in sources),
+  );
 }
 
 /** Whether the target shows nothing of the directory's last run. One that has not completed its base backup has left its claim. */
@@ -64,15 +81,13 @@ export async function ranElsewhere({ archive, store }: LogShipperOptions, timeli
 
 /** Returns what all copies of this directory have in common, unless `isLater` can tell whether one has been used. */
 export function seedOf(store: Store): string | undefined {
-  const { id, raise } = timelineOf(store);
+  const { id, origin, run, raise, seeds } = timelineOf(store);
   const { uuid } = store.cluster;
+  // Each restore of a snapshot has a UUID of its own.
+  if (origin === 'snapshot-restore' && run === undefined && seeds !== undefined) return seeds[0];
   // An operator may go back to the same point of a backup twice.
   if (id === undefined && (raise?.knownRevision ?? 0) > 0) return undefined;
   return id ?? (uuid && hex(uuid));
-}
-
-export function seedsIn(timelines: readonly Timeline[]): string[] {
-  return [...new Set(timelines.flatMap(({ head }) => head?.seeds ?? []))];
 }
 
 /** Whether the store was created by a first start, and has no keys and no users yet. */

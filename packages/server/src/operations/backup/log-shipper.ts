@@ -365,7 +365,7 @@ export class LogShipper {
 
   async #headAt(end: Mark, previous: Head | undefined): Promise<Head> {
     const { archive, timeline, store, knownTimelines } = this.#options;
-    const { origin, parent, seeds } = timelineOf(store);
+    const { origin, parent, seeds, sources } = timelineOf(store);
     const restoresItself = this.#options.restoresItself || undefined;
     const { follows, followsRevision } =
       previous ?? (await relatedTimelines(archive, timeline, parent?.id, restoresItself, knownTimelines));
@@ -376,6 +376,7 @@ export class LogShipper {
       parent,
       run: this.#options.run?.name,
       seeds,
+      sources,
       follows,
       followsRevision,
       restoresItself,

@@ -6,8 +6,9 @@
 // never confused with the original.
 import { createHash } from 'node:crypto';
 import { defined } from '@distrokv/base';
-import { ReplicatedState, StoreLoader } from '@distrokv/mvcc';
+import { ReplicatedState, Store, StoreLoader } from '@distrokv/mvcc';
 import { type InitialClusterState, type NewMemberOptions, type Restored, createMemberDirectory } from '../../data-dir/new-member.ts';
+import { ancestryOnLeaving } from './ancestry.ts';
 import { type RebuildOptions, type RebuiltPoint, rebuildStore } from './rebuild.ts';
 import { highestRevision, listTimelines } from './timelines.ts';
 import { ETCD_SOURCE } from '../../data-dir/foreign-files.ts';
@@ -97,7 +98,9 @@ export function initializeCluster(
     const old = new ReplicatedState(engine);
     const { revision, compactRevision, appliedIndex } = old.keys.state;
     const timeline = restoredTimeline(
-      parent.startsWith(ETCD_SOURCE) ? { origin: 'snapshot-restore' } : { origin: 'restore', parent: { id: parent, index: appliedIndex } },
+      parent.startsWith(ETCD_SOURCE)
+        ? { origin: 'snapshot-restore' }
+        : { origin: 'restore', parent: { id: parent, index: appliedIndex }, ...ancestryOnLeaving(new Store(engine)) },
       revision,
       raiseOf(revisions, knownRevision),
     );

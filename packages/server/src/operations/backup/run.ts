@@ -14,9 +14,10 @@ import type { Terms } from '../../common/terms.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import { type TimelineRecord, timelineOf } from '../../data-dir/timeline-record.ts';
+import { ancestryOf, ancestryOnLeaving } from './ancestry.ts';
 import { ApplyGate } from './apply-gate.ts';
 import type { Archive } from './archive.ts';
-import { StaleDirectoryError, checkDirectory, isUnused, ranElsewhere, seedOf, seedsIn } from './check-directory.ts';
+import { StaleDirectoryError, checkDirectory, isUnused, ranElsewhere, seedOf } from './check-directory.ts';
 import { RefusedTargetError } from './check-target.ts';
 import type { LogShipper, LogShipperOptions } from './log-shipper.ts';
 import { ReplacedError, claimRun, holdsClaim, isClaimGone, removeEarlierClaims, retryAfterClaim } from './run-claims.ts';
@@ -141,12 +142,17 @@ export class Run {
     const run = await claimRun(env, options.archive, knownTimelines, record.run);
     const timelines = (this.#knownTimelines = await retryAfterClaim(env, () => checkDirectory({ ...options, knownTimelines })));
     const seed = hasMoved || (record.run === undefined && !isUnused(store)) ? seedOf(store) : undefined;
-    const seeds = [...new Set([...seedsIn(timelines), ...(record.seeds ?? []), ...(seed === undefined ? [] : [seed])])];
+    const ancestry = ancestryOf(timelines, hasMoved ? ancestryOnLeaving(store) : record, { seeds: seed === undefined ? [] : [seed] });
     const parent = { id: options.timeline, index: store.state.appliedIndex };
     if (hasMoved || timelines.some(({ id }) => id === record.id))
-      await this.#rounds.beginTimeline({ origin: 'restart', parent, run, seeds });
+      await this.#rounds.beginTimeline({ origin: 'restart', parent, run, ...ancestry });
     else
-      await this.#rounds.beginTimeline({ ...(!isUnused(store) && record.origin === 'first-start' && { parent }), ...record, run, seeds });
+      await this.#rounds.beginTimeline({
+        ...(!isUnused(store) && record.origin === 'first-start' && { parent }),
+        ...record,
+        run,
+        ...ancestry,
+      });
     return run;
   }
 

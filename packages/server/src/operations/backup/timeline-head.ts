@@ -9,7 +9,7 @@ import type { TimelineRecord } from '../../data-dir/timeline-record.ts';
  * The contents of the head. Every write that was acknowledged before `timeMs` is in the backup, at or before the entry
  * `index`. A timeline gets a head with the index 0 before its first base backup, so that a complete one never lacks a head.
  */
-export interface Head extends Mark, Pick<TimelineRecord, 'origin' | 'parent' | 'run' | 'seeds'> {
+export interface Head extends Mark, Pick<TimelineRecord, 'origin' | 'parent' | 'run' | 'seeds' | 'sources'> {
   /**
    * The backup clock: the total time for which leaders have backed up this timeline, measured by their monotonic
    * clocks. Retention uses it, so jumps of the wall clock do no harm.

@@ -1,5 +1,5 @@
 // Restores an etcd snapshot into the data directory of a new member, like `etcdutl snapshot restore`.
-import { EMPTY } from '@distrokv/base';
+import { EMPTY, hex } from '@distrokv/base';
 import type { VersionedEntry } from '@distrokv/lsm';
 import { StoreLoader, netChanges, recordBytes } from '@distrokv/mvcc';
 import { dataPath } from '../../common/data-files.ts';
@@ -81,13 +81,14 @@ export async function loadEtcdSnapshot(
 ): Promise<number> {
   const { skipHashCheck = false, onProgress } = options;
   const hash = await snapshot.checkHash(!skipHashCheck, (fraction) => onProgress(fraction * phaseEnds.hash));
-  return populateStore(options, snapshot.contents(), initialState(hash));
+  return populateStore(options, snapshot.contents(), initialState(hash), hash);
 }
 
 async function populateStore(
   { env, directory, scratch, keepsAllLeases = false, onProgress, ...revisions }: LoadOptions,
   contents: SnapshotContents,
   initialState: InitialClusterState,
+  hash: Uint8Array,
 ): Promise<number> {
   const { scheduledCompaction, finishedCompaction } = contents.meta();
   const compacted = Math.max(scheduledCompaction, finishedCompaction);
@@ -120,7 +121,9 @@ async function populateStore(
     }
     if (rows > 0) await loader.ingest(versionsOf(sorter), (done) => onProgress(interpolate(phaseEnds.read, phaseEnds.sort, done / rows)));
     await sorter.close();
-    const timeline = restoredTimeline({ origin: 'snapshot-restore' }, revision, raiseOf(revisions));
+    // Only a sole member can restore itself. The members of a cluster must get the same record from every release.
+    const seeds = initialState.members.length === 1 ? [hex(hash)] : undefined;
+    const timeline = restoredTimeline({ origin: 'snapshot-restore', seeds }, revision, raiseOf(revisions));
     await loader.finish({ ...initialState, ...timeline, revision, compactRevision: compacted });
     return revision;
   } finally {
