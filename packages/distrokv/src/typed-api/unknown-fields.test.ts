@@ -327,7 +327,7 @@ test('an object keeps them although the transaction reads its key again', async 
   assert.deepEqual(await afterTransaction(kv, ada, bob, overwrite), { a: { ...ada, items: [cup, tea] }, b: bob });
 });
 
-test('a new item may be a copy of a removed one only if they share a value', async (t) => {
+test('a new item may be a copy of a removed one only if they share a value or a position', async (t) => {
   const { kv } = await setUp(t);
   const replace = (item: Cart['items'][number]) =>
     afterUpdate(kv, strict(Cart), ada, (cart) => {
@@ -337,6 +337,9 @@ test('a new item may be a copy of a removed one only if they share a value', asy
     });
   assert.deepEqual(await replace({ sku: 'jam', n: 2 }), { ...ada, items: [cup, { sku: 'jam', n: 2 }] });
   await assert.rejects(replace({ sku: 'tea', n: 2 }), { code: 'refused' });
+  const counts = strict(z.array(z.object({ n: z.int() })));
+  const double = (old: { n: number }[]) => old.map(({ n }) => ({ n: 2 * n }));
+  await assert.rejects(afterUpdate(kv, counts, [{ n: 1, x: 1 }], double), { code: 'refused' });
   const nested = strict(z.array(z.object({ item: Cart.shape.items.element })));
   const raise = (old: { item: Cart['items'][number] }[]) => old.map(({ item }) => ({ item: { ...item, n: 2 } }));
   await assert.rejects(afterUpdate(kv, nested, [{ item: { sku: 'tea', n: 1 }, x: 1 }], raise), { code: 'refused' });

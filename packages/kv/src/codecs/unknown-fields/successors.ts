@@ -5,8 +5,8 @@
 // 1. An object that is still under its key, or unchanged at its position in a list, has stayed. It may have been edited, unless its old
 //    contents have turned up elsewhere, its new ones come from elsewhere, or the schema takes it for another member of a union.
 // 2. An object that has left its place has moved, if an equal one has arrived in a place that was empty.
-// 3. Otherwise it has been removed, unless an object has arrived that it may have become: one with one of its values, or,
-//    if the call has handed out no objects, any in its list.
+// 3. Otherwise it has been removed, unless an object has arrived that it may have become: one with one of its values, one at
+//    its position in a list, or, if the call has handed out no objects, any in that list.
 //
 // Whatever fits none of these is in doubt, and so is everything within it.
 import { isRecord } from '../fields.ts';
@@ -64,6 +64,8 @@ class Comparison {
   readonly #identified: Set<unknown>;
   /** The lists with a new item that may be an edit of an old one. */
   readonly #editedLists = new Set<unknown>();
+  /** Maps an item of a list, and the one that is at its position after the change, to the former. */
+  readonly #positions = new Map<unknown, object>();
   /** For an object that was passed back in another place, the new one under its old key, if that may be its edited copy. */
   readonly #forks = new Map<Fields, Fields>();
 
@@ -111,7 +113,10 @@ class Comparison {
 
   #pairItems(items: readonly unknown[], list: unknown, parent: Place | undefined): void {
     const isCompared = (item: unknown): boolean => isObject(item) && !this.#identified.has(item);
-    const [old, now] = [items.filter(isCompared), (itemsOf(list) ?? []).filter(isCompared)];
+    const itemsNow = itemsOf(list) ?? [];
+    const [old, now] = [items.filter(isCompared), itemsNow.filter(isCompared)];
+    for (const [i, item] of items.entries())
+      if (isCompared(item) && isCompared(itemsNow[i])) this.#positions.set(item, item as object).set(itemsNow[i], item as object);
     // Equal contents at another position may be an edit. Only a call that cannot pass objects back needs to insert or remove copies.
     const isShifted = this.#evidence.passedBack === undefined && (this.#isWithin(old, now) || this.#isWithin(now, old));
     const successors = new Map(old.map((item, i) => [item, now[i]]));
@@ -203,7 +208,8 @@ class Comparison {
   #traitsOf({ object, list }: Place): unknown[] {
     const valuesOf = (each: Fields): string[] => Object.entries(each).map(([name, value]) => `${this.#prints.of(value)} ${name}`);
     if (list === undefined) return valuesOf(object);
-    return this.#evidence.passedBack === undefined ? [...valuesOf(object), list] : recordsIn(object).flatMap(valuesOf);
+    if (this.#evidence.passedBack === undefined) return [...valuesOf(object), list];
+    return [...recordsIn(object).flatMap(valuesOf), this.#positions.get(object) ?? object];
   }
 
   /** Adds the objects in `value` to `places`, except those that were passed back. */
