@@ -190,7 +190,7 @@ class Restore {
     const archive = this.#archive;
     const timelines = (this.timelines = await listTimelines(archive, this.timelines));
     const cluster = await chooseAmong(archive, timelines, Infinity);
-    await checkIsLatest(archive, cluster, '--timeline');
+    await checkIsLatest(archive, cluster, 'distrokv restore --timeline');
     // A listing that overlaps a merge can show a gap, so a second one has to agree.
     const plan = await planRestore(archive, { cluster }).catch((error: unknown) =>
       error instanceof ServerError ? planRestore(archive, { cluster }) : Promise.reject(error),
