@@ -152,7 +152,7 @@ export class QueueKeys {
     return utf8(this.trailPrefix(job, part) + name);
   }
 
-  /** The first message of a name has the only kind of key that release 0.9.0 reads. */
+  /** The first message of a name has the only kind of key that workers without `waitFor` read. */
   message(job: TrailOwner, { name, number }: MessagePlace): Uint8Array {
     return number === 0 ? this.inTrail(job, 'message', name) : this.inTrail(job, 'message-next', `${number}/${name}`);
   }
