@@ -4,10 +4,12 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 import { type KvError, type KvWarning, open } from 'distrokv';
 import { createNodeEnv } from 'distrokv/lsm';
 import { DirectoryBackupTarget } from 'distrokv/server';
 import { Distrokv, freePorts, outputOf, temporaryDirectory } from '../support/cluster.ts';
+import { buildRelease, missingReason } from '../support/released.ts';
 
 const timelinesIn = (to: string): string[] => fs.readdirSync(to).filter((name) => name !== 'runs');
 
@@ -199,6 +201,33 @@ test('after a move, a directory of the former target is set aside, unless it has
   await run('laptop', 'c', moved);
   for (const directory of ['last', 'earlier', 'image']) assert.deepEqual(await run(directory, undefined, moved), ['a', 'b', 'c', 'seed']);
   await assert.rejects(run('ahead', undefined, moved), { code: 'refused', message: /another store/ });
+});
+
+test('a store that has moved cannot replace what its former target has taken since', async (t) => {
+  const { path, to, run } = hostOf(t);
+  const moved = { to: join(path, 'moved'), restore: true };
+  await run('first', 'a');
+  await outputOf(new Distrokv(['restore', to, '--data-dir', join(path, 'there')]));
+  await run('first', 'late');
+  await run('there', undefined, moved);
+  await run('second', 'b', moved);
+  await outputOf(new Distrokv(['restore', moved.to, '--data-dir', join(path, 'back')]));
+  await assert.rejects(run('back'), { code: 'refused', message: /does not descend from/ });
+  assert.deepEqual(await run('third'), ['a', 'late']);
+});
+
+test('an image that was restored from a backup without runs is set aside too', { skip: missingReason('413736d0') }, async (t) => {
+  const { path, to, run } = hostOf(t);
+  const entry = pathToFileURL(join(buildRelease('413736d0'), 'packages/distrokv/dist/index.js'));
+  const released = (await import(entry.href)) as { open: typeof open };
+  const write = async (key: string): Promise<void> => {
+    await using kv = await released.open(join(path, 'released'), { backup: { to, restore: true } });
+    await kv.set(key, '');
+  };
+  await write('a');
+  await outputOf(new Distrokv(['restore', to, '--data-dir', join(path, 'image')]));
+  await write('b');
+  assert.deepEqual(await run('image'), ['a', 'b']);
 });
 
 test('a dry run does not promise a revision that the backup lacks', async (t) => {

@@ -67,10 +67,9 @@ export async function checkDirectory(options: LogShipperOptions): Promise<Timeli
   return timelines;
 }
 
-function descendsFrom({ id, parent, sources = {} }: TimelineRecord, timelines: readonly Timeline[]): boolean {
-  return timelines.some(
-    (each) => each.id === id || each.id === parent?.id || (each.head?.run !== undefined && seriesOf(each.head.run) in sources),
-  );
+/** A store that has been in another target since does not count, because this one may have taken writes meanwhile. */
+function descendsFrom({ id, parent }: TimelineRecord, timelines: readonly Timeline[]): boolean {
+  return timelines.some((each) => each.id === id || each.id === parent?.id);
 }
 
 /** Whether the target shows nothing of the directory's last run. One that has not completed its base backup has left its claim. */
@@ -100,7 +99,7 @@ function isLater(rival: Timeline, store: Store, own: Timeline | undefined): bool
   const { head, end } = rival;
   // An operator has restored this state on purpose. That choice holds unless the store has taken writes since.
   if (id === undefined)
-    return head?.run !== undefined && raise !== undefined && raise.knownRevision > 0 && end.revision > raise.knownRevision;
+    return head?.restoresItself === true && raise !== undefined && raise.knownRevision > 0 && end.revision > raise.knownRevision;
   if (run !== undefined && head?.run !== undefined) return head.run > run;
   if (own !== undefined && head?.restoresItself !== true) return isSuperseded(own, [rival]);
   // Each restore raises the revision.
