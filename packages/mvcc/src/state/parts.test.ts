@@ -171,6 +171,27 @@ test('a rebuild restores any one lost record of an index or a counter', async ()
     }
 });
 
+test('a check reads the keys once, and still finds one that its index lacks, whatever its older versions had', async (t) => {
+  const large = 'x'.repeat(5000);
+  const { engine, store } = await storeAfter([
+    { kind: 'separate-values', request: undefined },
+    ...SETUP.slice(0, 3),
+    { kind: 'put', request: put('k/large', large, { lease: 7n }) },
+    { kind: 'put', request: put('k/released', large, { lease: 7n }) },
+    { kind: 'put', request: put('k/released', large) },
+    { kind: 'put', request: put('k/deleted', 'x', { lease: 7n }) },
+    { kind: 'delete-range', request: pb.DeleteRangeRequest.create({ key: utf8('k/deleted') }) },
+  ]);
+  await engine.flush();
+  assert.ok(engine.stats().valueFiles > 0);
+  const scans = t.mock.method(store.spaces.kv, 'iterator');
+  assert.deepEqual([checkState(engine), scans.mock.callCount()], [[], 0]);
+  store.leases.detach(7n, utf8('k/large'));
+  store.expiries.remove(utf8('k/expiring'));
+  await store.commit(logIndex(store.state.appliedIndex + 1), term(1));
+  assert.deepEqual([checkState(engine), scans.mock.callCount()], [['leases', 'expiries'], 2]);
+});
+
 test('a rebuild drops what refers to lost keys and users', async () => {
   const { engine, store } = await storeAfter(SETUP);
   const { writer, kv, meta, leaseKeys } = store.spaces;

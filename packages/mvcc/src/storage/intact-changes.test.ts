@@ -37,7 +37,7 @@ test('exactly the intact changes are found, however many batches the versions ta
     const { spaces, intact } = await storeWith(seed, 20);
     for (const oldest of [0, REVISIONS / 2])
       for (const batchBytes of [1, 500, undefined]) {
-        const isIntact = runSteps(findIntactChanges(spaces, oldest, batchBytes));
+        const isIntact = runSteps(findIntactChanges(spaces, oldest, { batchBytes }));
         assert.deepEqual(
           intact.map((_, n) => isIntact(n)),
           intact.map((expected, n) => expected && n >= oldest),
