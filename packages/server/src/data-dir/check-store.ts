@@ -46,7 +46,7 @@ export interface CheckOptions {
   readonly directory?: string;
   /** Omits the checks that read the whole store, for a caller that has made them since the store was loaded. */
   readonly wasScanned?: boolean;
-  /** The names and sizes of the files that have passed `verifyFile`. */
+  /** The names and sizes of the files whose checksums the caller has verified. */
   readonly verified?: ReadonlyMap<string, number>;
 }
 

@@ -50,7 +50,8 @@ export type InitialClusterState = Pick<LoadedState, 'members' | 'clusterUuid' | 
 /**
  * Creates a member's data directory. `populate` builds the store in the directory that it is given, and returns the
  * revision of the data. It gets the initial cluster state by calling `initialState` with a hash of the
- * data, from which the UUID is derived. `remedy` says what to do if the store then fails its check.
+ * data, from which the UUID is derived. If it has verified the checksums of files, it adds their names and sizes to
+ * `verified`. `remedy` says what to do if the store then fails its check.
  *
  * Throws `ServerError` or `FsError`, and propagates errors from `populate`. A failure removes everything that was
  * written.
@@ -58,7 +59,7 @@ export type InitialClusterState = Pick<LoadedState, 'members' | 'clusterUuid' | 
 export async function createMemberDirectory(
   options: NewMemberOptions,
   remedy: string,
-  populate: (directory: string, initialState: (data: Uint8Array) => InitialClusterState) => Promise<number>,
+  populate: (directory: string, initialState: (data: Uint8Array) => InitialClusterState, verified: Map<string, number>) => Promise<number>,
 ): Promise<Restored> {
   const { env, member } = options;
   const { fs } = env;
@@ -71,12 +72,14 @@ export async function createMemberDirectory(
   await (await fs.open(dataPath(dataDirectory, 'RESTORING'), 'create')).close();
   await fs.syncDirectory(dataDirectory);
   try {
-    const revision = await populate(stagedStore(dataDirectory), (data) => {
+    const stateOf = (data: Uint8Array): InitialClusterState => {
       const state = initialState(data);
       // A sole member need not agree with others, so a random UUID can tell two restores of one backup apart.
       return state.members.length === 1 ? { ...state, clusterUuid: env.random.bytes(UUID_BYTES) } : state;
-    });
-    await installNewMember(options, identity, await checkStore(env, dataDirectory, { remedy }));
+    };
+    const verified = new Map<string, number>();
+    const revision = await populate(stagedStore(dataDirectory), stateOf, verified);
+    await installNewMember(options, identity, await checkStore(env, dataDirectory, { remedy, verified }));
     await fs.removeFile(dataPath(dataDirectory, 'RESTORING'));
     return { revision, memberId: identity.memberId };
   } catch (error) {

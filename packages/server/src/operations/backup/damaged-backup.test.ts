@@ -72,6 +72,29 @@ test('a restore skips a base backup of a corrupt store, and accepts it only on r
   assert.equal(raise?.compacts, true, 'a store that has lost a key passes for no old revision, even with a bump of 0');
 });
 
+test('a restore verifies each file once', async ({ mock }) => {
+  const t = await withTwoBaseBackups();
+  await t.stop();
+  const { env, target } = t;
+  const name = /([^/]+)\.\d+$/.exec(await largestPart(t))?.[1];
+  const plan = await planRestore(target, {});
+  const open = env.fs.open.bind(env.fs);
+  let readBytes = 0;
+  mock.method(env.fs, 'open', async (...args: Parameters<typeof open>) => {
+    const file = await open(...args);
+    const read = file.read.bind(file);
+    if (args[0] === `/restored/snapshot.in/db/${name}`)
+      mock.method(file, 'read', (into: Uint8Array, offset: number) => {
+        readBytes += into.length;
+        return read(into, offset);
+      });
+    return file;
+  });
+  const member = { ...hostConfig('restored'), dataDirectory: '/restored' };
+  await t.waitFor(restoreBackup({ env, place: target, plan, member, onProgress: () => Promise.resolve() }));
+  assert.equal(Math.round(readBytes / ((await env.fs.sizeOf(`/restored/db/${name}`)) ?? NaN)), 1);
+});
+
 for (const [title, pattern, position, idleMs, isWritten] of [
   ['a segment in the middle of the log at the next write', /segments/, -2, 0, true],
   ['the last segment at the next write', /segments/, -1, 0, true],

@@ -26,6 +26,10 @@ const NONCE = new Uint8Array(12);
 const SLICE_BYTES = 512 << 10;
 /** If a sample of this size does not shrink by a tenth, the object is stored uncompressed. */
 const SAMPLE_BYTES = 64 << 10;
+/** A whole part of a base backup fits. */
+const MAX_CHUNK_BYTES = 5 << 20;
+/** Few objects shrink by a larger factor. */
+const HIGH_RATIO = 32;
 const MAX_PLAIN_BYTES = 2 ** 31;
 
 /** Wraps `plain` in an envelope: compresses it and, if a key is given, encrypts it. */
@@ -78,7 +82,10 @@ export async function unseal(
     );
   if (object[5] === 0) return payload;
   const limit = { maxOutputLength: MAX_PLAIN_BYTES };
-  return env?.fs.isHost === true ? promisify(inflateRaw)(payload, { ...limit, chunkSize: SLICE_BYTES }) : inflateRawSync(payload, limit);
+  if (env?.fs.isHost !== true) return inflateRawSync(payload, limit);
+  // A result that fits in one chunk takes one trip to the thread pool, and is not copied on the event loop.
+  const chunkSize = Math.max(1024, Math.min(HIGH_RATIO * payload.length, MAX_CHUNK_BYTES));
+  return promisify(inflateRaw)(payload, { ...limit, chunkSize });
 }
 
 async function verifyChecksum(env: Env | undefined, object: Uint8Array): Promise<Uint8Array | undefined> {

@@ -59,9 +59,11 @@ export async function restoreBackup(options: RestoreBackupOptions): Promise<Rest
   const { cluster: timeline, moment } = options.plan;
   let result: Pick<RestoredBackup, 'point' | 'losses'> | undefined;
   const remedy = 'restore an earlier point, or pass --allow-incomplete to give up the damaged part';
-  const restored = await createMemberDirectory(options, remedy, async (directory, initialState) => {
-    const point = await rebuildStore({ ...options, directory });
-    const losses = moment.allowsIncomplete === true ? await salvageStaged(options.env, options.member.dataDirectory) : [];
+  const restored = await createMemberDirectory(options, remedy, async (directory, initialState, verified) => {
+    const salvages = moment.allowsIncomplete === true;
+    // A salvage may write other files under the same names.
+    const point = await rebuildStore({ ...options, directory, verified: salvages ? undefined : verified });
+    const losses = salvages ? await salvageStaged(options.env, options.member.dataDirectory) : [];
     result = { point, losses };
     // Another cluster's objects may be unreadable, which must not fail this restore.
     const knownRevision = highestRevision(await listTimelines(options.place).catch(() => []));

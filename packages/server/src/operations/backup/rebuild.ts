@@ -27,6 +27,12 @@ export interface RebuildOptions {
   /** Awaited periodically with the fraction done, from 0 to 1. Reject to abort. */
   readonly onProgress: (fraction: number) => Promise<void>;
   readonly logger?: Logger | undefined;
+  /**
+   * Receives the names and sizes of the files in `directory` whose checksums have been verified.
+   *
+   * @internal
+   */
+  readonly verified?: Map<string, number> | undefined;
 }
 
 /** The revision that a rebuilt store reached, and the last change to the watched key. */
@@ -171,13 +177,13 @@ async function planFromEarlier(archive: Archive, plan: RestorePlan, point: Resto
 }
 
 async function openBaseBackup(
-  { env, plan, directory, onProgress }: RebuildOptions,
+  { env, plan, directory, onProgress, verified }: RebuildOptions,
   archive: Archive,
-  download: typeof readBaseBackup,
+  download: typeof fetchBaseBackup,
 ): Promise<LoadedBaseBackup> {
   await removeTree(env.fs, directory);
   const fraction = plan.pieces.length === 0 ? 1 : 0.5;
-  const { digest } = await download(env, archive, { base: plan.copy.name, directory }, (done) => onProgress(done * fraction));
+  const { digest } = await download(env, archive, { base: plan.copy.name, directory, verified }, (done) => onProgress(done * fraction));
   const engine = await openOfflineEngine(env, directory);
   const { position } = plan.moment;
   // In layout 1, the name of a base backup gives only a lower bound on its position.

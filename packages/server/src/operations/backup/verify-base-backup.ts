@@ -39,13 +39,17 @@ async function findFault(env: Env, directory: string, options: VerifyOptions): P
 
 const describeFault = ({ file, offset, what }: Fault): string => `${file.slice(file.lastIndexOf('/') + 1)} at byte ${offset}: ${what}`;
 
-/** Downloads a base backup and verifies its store. Throws `CorruptStoreError`, and the errors of `readBaseBackup`. */
+/**
+ * Downloads a base backup and verifies its store. `job.verified` then holds the names and sizes of its files, or nothing after
+ * a failure. Throws `CorruptStoreError`, and the errors of `readBaseBackup`.
+ */
 export async function fetchBaseBackup(
   env: Env,
   archive: Archive,
-  job: Omit<BaseBackupJob, 'metadata'>,
+  job: Omit<BaseBackupJob, 'metadata'> & { readonly verified?: Map<string, number> | undefined },
   onProgress: (fraction: number) => Promise<void>,
 ): Promise<Manifest> {
+  job.verified?.clear();
   const manifest = await readBaseBackup(env, archive, job, (fraction) => onProgress(fraction * DOWNLOAD_FRACTION));
   const abort = new AbortController();
   let reportedBytes = 0;
@@ -62,6 +66,7 @@ export async function fetchBaseBackup(
   if (fault?.kind === 'unreadable' && (await env.fs.sizeOf(fault.file)) !== undefined)
     throw new ServerError('disk', `${fault.what}: check the disk that holds ${job.directory}, and try again`);
   if (fault !== undefined) throw new CorruptStoreError(archive.titleOf(job.base), describeFault(fault));
+  for (const { name, bytes } of manifest.files) job.verified?.set(name, bytes);
   await onProgress(1);
   return manifest;
 }
