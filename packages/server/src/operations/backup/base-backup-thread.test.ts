@@ -5,10 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { createNodeEnv } from '@distrokv/env';
+import { withEngine } from '../../data-dir/offline-engine.ts';
 import { Archive } from './archive.ts';
 import { readBaseBackup } from './base-backup.ts';
 import { DirectoryBackupTarget } from './directory-target.ts';
 import { writeOnThread } from './base-backup-thread.ts';
+import { uploadCheckpoint } from './take-base-backup.ts';
 
 test('a worker thread writes a base backup to a directory, reports failures, and can be aborted', async () => {
   const root = await mkdtemp(join(tmpdir(), 'distrokv-test-'));
@@ -36,6 +38,26 @@ test('a worker thread writes a base backup to a directory, reports failures, and
     controller.abort(new Error('enough'));
     await assert.rejects(async () => aborted, /enough/);
   } finally {
+    await rm(root, { recursive: true });
+  }
+});
+
+test('no thread is started for a base backup that somebody already waits for', async (t) => {
+  const root = await mkdtemp(join(tmpdir(), 'distrokv-test-'));
+  const onWorker = t.mock.fn();
+  process.on('worker', onWorker);
+  try {
+    const env = createNodeEnv();
+    const job = { base: 'copy', directory: join(root, 'store'), metadata: {} };
+    await withEngine(env, job.directory, (engine) => engine.flush());
+    const archive = new Archive(new DirectoryBackupTarget(env, join(root, 'backup')), { env });
+    const { signal } = new AbortController();
+    await uploadCheckpoint({ env, signal, hurried: Promise.resolve() }, archive, job);
+    assert.equal(onWorker.mock.callCount(), 0);
+    await uploadCheckpoint({ env, signal, hurried: new Promise(() => {}) }, archive, job);
+    assert.equal(onWorker.mock.callCount(), 1);
+  } finally {
+    process.off('worker', onWorker);
     await rm(root, { recursive: true });
   }
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom } from '@distrokv/base';
-import { Pacer, createMemoryEnv } from '@distrokv/env';
+import { type Env, Pacer, createMemoryEnv } from '@distrokv/env';
 import { Archive } from './archive.ts';
 import { readBaseBackup, writeBaseBackup } from './base-backup.ts';
 import { DirectoryBackupTarget } from './directory-target.ts';
@@ -38,4 +38,38 @@ test('a base backup respects its rate limit, reads back exactly, and fails on a 
   for (const [name, bytes] of contents) assert.ok(bytes.equals(await env.fs.readFile(`/restored/${name}`, 1 << 30)), name);
   env.fs.damage('/backup/copy/000001.sst.000003', (part) => void (part[1000] = (part[1000] as number) ^ 1));
   await assert.rejects(readBaseBackup(env, target, { base: 'copy', directory: '/again' }, ignoreProgress), /000001.sst.000003 is corrupt/);
+});
+
+async function writeStore(env: Env, parts: number): Promise<void> {
+  await env.fs.makeDirectory('/store');
+  const file = await env.fs.open('/store/000001.sst', 'create');
+  for (let i = 0; i < parts; i++) await file.write(Buffer.alloc(PART_BYTES, i), i * PART_BYTES);
+  await file.close();
+}
+
+test('one part is sealed ahead of the target, which gets one call at a time, and a failed part leaves no manifest', async (t) => {
+  const env = createMemoryEnv({ seed: 1 });
+  await writeStore(env, 4);
+  const archive = new Archive(new DirectoryBackupTarget(env, '/backup'), { env, keys: [new Uint8Array(32)] });
+  const seals = t.mock.method(archive, 'seal');
+  const put = archive.put.bind(archive);
+  const puts = t.mock.method(archive, 'put', async (name: string, bytes: Uint8Array) => {
+    await new Promise<void>((resolve) => env.timers.after(1000, resolve));
+    if (name.endsWith('.000002')) throw new Error('full');
+    await put(name, bytes);
+  });
+  const job = { base: 'copy', directory: '/store', metadata: {} };
+  const failing = assert.rejects(writeBaseBackup(env, archive, new Pacer(env, Infinity), job), /full/);
+  for (const started of [1, 2, 3]) {
+    await env.time.advance(started === 1 ? 500 : 1000);
+    assert.deepEqual([seals.mock.callCount(), puts.mock.callCount()], [started + 1, started]);
+  }
+  await env.time.advance(5000);
+  await failing;
+  const names = (await archive.list('copy/')).map(({ name }) => name);
+  assert.deepEqual(names, ['copy/000001.sst.000000', 'copy/000001.sst.000001']);
+  for (const [i, name] of names.entries()) {
+    const part = new Archive(archive, { env: undefined }).read(name);
+    assert.ok(Buffer.alloc(PART_BYTES, i).equals(await part), name);
+  }
 });

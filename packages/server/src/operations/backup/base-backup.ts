@@ -51,7 +51,10 @@ export interface BaseBackupJob {
   readonly metadata: BaseBackupMetadata;
 }
 
-/** Uploads a checkpoint as a base backup and returns its size in bytes. */
+/**
+ * Uploads a checkpoint as a base backup and returns its size in bytes. Each part is compressed while the one before it is
+ * compressed or stored. That occupies at most two threads of the pool that the Raft log needs, and the target gets one call at a time.
+ */
 export async function writeBaseBackup(
   env: Env,
   archive: Archive,
@@ -59,35 +62,48 @@ export async function writeBaseBackup(
   { base, directory, metadata }: BaseBackupJob,
 ): Promise<number> {
   const files: BaseBackupFile[] = [];
-  const buffer = Buffer.allocUnsafe(PART_BYTES);
+  let buffer = Buffer.allocUnsafe(PART_BYTES);
+  let bufferInUse = Buffer.allocUnsafe(PART_BYTES);
   /** The rate limiter's delay for a part runs concurrently with the work on that part. */
   let paced = Promise.resolve();
-  for (const name of (await env.fs.readDirectory(directory)).filter(isStoreFile)) {
-    const file = await env.fs.open(`${directory}/${name}`, 'read');
-    try {
-      for (let offset = 0; offset < file.size(); offset += PART_BYTES) {
-        const part = buffer.subarray(0, file.size() - offset);
-        await paced;
-        paced = pacer.spend(part.length);
-        await file.read(part, offset);
-        const object = partName(base, name, offset / PART_BYTES);
-        const sealed = await archive.seal(object, part);
-        await archive.put(object, sealed);
-        if (Buffer.compare(sealed, await archive.download(object, sealed.length)) !== 0)
-          throw new ServerError(
-            'corrupt',
-            `${archive.titleOf(object)} failed verification: the data read back differs from the data written`,
-          );
+  /** Resolves when all parts so far are in the target. */
+  let stored = Promise.resolve();
+  try {
+    for (const name of (await env.fs.readDirectory(directory)).filter(isStoreFile)) {
+      const file = await env.fs.open(`${directory}/${name}`, 'read');
+      try {
+        for (let offset = 0; offset < file.size(); offset += PART_BYTES) {
+          const part = buffer.subarray(0, file.size() - offset);
+          await paced;
+          paced = pacer.spend(part.length);
+          await file.read(part, offset);
+          const previous = stored;
+          stored = writePart(archive, partName(base, name, offset / PART_BYTES), part, previous);
+          stored.catch(() => {}); // The error is thrown later, when this part is awaited.
+          await previous;
+          [buffer, bufferInUse] = [bufferInUse, buffer];
+        }
+        files.push({ name, bytes: file.size(), parts: [] });
+      } finally {
+        await file.close();
       }
-      files.push({ name, bytes: file.size(), parts: [] });
-    } finally {
-      await file.close();
     }
+  } finally {
+    // After a failure, the caller removes the parts, so none may arrive later.
+    await stored;
   }
   // The format requires the outer file list, which a reader trusts only in layout 1.
   const sealed = await archive.seal(`${base}/files`, utf8(JSON.stringify({ files, ...metadata })));
   await archive.put(`${base}/files`, utf8(JSON.stringify({ files, sealed: Buffer.from(sealed).toString('base64') })));
   return bytesOf(files);
+}
+
+/** Seals a part at once, and stores it after `previous` has resolved. It settles no sooner than `previous`. */
+async function writePart(archive: Archive, name: string, part: Uint8Array, previous: Promise<void>): Promise<void> {
+  const sealed = await archive.seal(name, part).finally(() => previous);
+  await archive.put(name, sealed);
+  if (Buffer.compare(sealed, await archive.download(name, sealed.length)) !== 0)
+    throw new ServerError('corrupt', `${archive.titleOf(name)} failed verification: the data read back differs from the data written`);
 }
 
 /** Reads and verifies the manifest of a base backup. Throws the same errors as `Archive.read`. */

@@ -5,7 +5,8 @@ import { type Store, type StoreState, openStoreEngine, readState } from '@distro
 import { ServerError } from '../../common/errors.ts';
 import { discardCheckpoint, removeTree } from '../../common/files.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
-import { BACKUP_BYTES_PER_SECOND, writeBaseBackup } from './base-backup.ts';
+import type { Archive } from './archive.ts';
+import { BACKUP_BYTES_PER_SECOND, type BaseBackupJob, writeBaseBackup } from './base-backup.ts';
 import { baseBackupName } from './catalog.ts';
 import { writeOnThread } from './base-backup-thread.ts';
 import { type CurrentBaseBackup, type LogShipper, digestAt } from './log-shipper.ts';
@@ -34,8 +35,6 @@ export async function takeBaseBackup(
 ): Promise<CurrentBaseBackup> {
   const { archive, timeline } = shipper;
   const directory = `${parent}/${hex(env.random.bytes(4))}`;
-  const pacer = new Pacer(env, VERIFY_BYTES_PER_SECOND);
-  void hurried.then(() => pacer.stop());
   try {
     // Retry earlier checkpoints whose removal failed. Those failures were already logged.
     await removeTree(env.fs, parent).catch(() => {});
@@ -45,21 +44,37 @@ export async function takeBaseBackup(
     const { appliedIndex: index, revision } = await readCheckpointState(env, directory);
     const name = baseBackupName(timeline, { index, revision, timeMs });
     const job = { base: name, directory, metadata: { clockMs, digest: digestAt(log, index) } };
-    const corruption = await findCorruption(env, directory, { signal, pacer });
-    if (corruption !== undefined)
-      throw new ServerError(
-        'corrupt',
-        `this member's store is corrupt (${corruption}): transfer leadership to another member, or restore or repair a single member`,
-      );
-    pacer.restart(BACKUP_BYTES_PER_SECOND);
-    const { folder, options } = archive;
-    const onThread =
-      folder !== undefined && env.fs.isHost ? writeOnThread(env.fs, { ...job, folder, keys: options.keys }, signal, hurried) : undefined;
-    const bytes = await (onThread ?? writeBaseBackup(env, archive, pacer, job));
+    const bytes = await uploadCheckpoint({ env, hurried, signal }, archive, job);
     return { name, index, revision, timeMs, bytes, keyId: archive.keyId, clockMs };
   } finally {
     await discardCheckpoint(env.fs, logger, directory);
   }
+}
+
+/** Verifies a checkpoint, uploads it, and returns its size in bytes. */
+export async function uploadCheckpoint(
+  { env, hurried, signal }: Pick<TakeBaseBackupOptions, 'env' | 'hurried' | 'signal'>,
+  archive: Archive,
+  job: BaseBackupJob,
+): Promise<number> {
+  const pacer = new Pacer(env, VERIFY_BYTES_PER_SECOND);
+  let isHurried = false;
+  void hurried.then(() => {
+    isHurried = true;
+    pacer.stop();
+  });
+  const corruption = await findCorruption(env, job.directory, { signal, pacer });
+  if (corruption !== undefined)
+    throw new ServerError(
+      'corrupt',
+      `this member's store is corrupt (${corruption}): transfer leadership to another member, or restore or repair a single member`,
+    );
+  pacer.restart(BACKUP_BYTES_PER_SECOND);
+  const { folder, options } = archive;
+  // Whoever waits would also wait for the thread to load its code, and for all work that has a higher priority.
+  const usesThread = folder !== undefined && env.fs.isHost && !isHurried;
+  const onThread = usesThread ? writeOnThread(env.fs, { ...job, folder, keys: options.keys }, signal, hurried) : undefined;
+  return onThread ?? writeBaseBackup(env, archive, pacer, job);
 }
 
 /**
