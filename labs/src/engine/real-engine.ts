@@ -80,6 +80,10 @@ function fileSystemOn(disk: Disk): FileSystem {
       writeSync,
       read: async (into, position) => readSync(into, position),
       write: async (bytes, position) => writeSync(bytes, position),
+      async writeDurably(bytes, position) {
+        writeSync(bytes, position);
+        disk.sync(handle.name);
+      },
       truncate: async (size) => disk.truncate(handle.name, size),
       sync: async () => disk.sync(handle.name),
       close: async () => void handles.delete(handle),

@@ -60,7 +60,9 @@ function patchFiles(): void {
         const fault = fileFaultOf(name === 'access' ? 'probe' : name, file);
         if (fault !== undefined) return inject(fault, callback);
         if (name === 'close') descriptors.delete(file);
-        if (name !== 'open' || !String(file).startsWith(injection.directory)) return original(...args);
+        // The Raft log opens its file a second time, for durable writes.
+        const isReopened = descriptors.has(Number(/^\/proc\/self\/fd\/(\d+)$/.exec(String(file))?.[1]));
+        if (name !== 'open' || !(isReopened || String(file).startsWith(injection.directory))) return original(...args);
         return original(...args.slice(0, -1), (error: unknown, fd: unknown) => {
           descriptors.add(fd);
           return callback(error, fd);

@@ -52,6 +52,14 @@ export class MemoryFile implements File {
     this.#disk.write(this.#node, bytes, position, this.path);
   }
 
+  /** Hooks see a write and then a sync, so that a fault, a delay or a crash can strike either half of the call. */
+  async writeDurably(bytes: Uint8Array, position: number): Promise<void> {
+    const isSynced = this.#node.unsynced.length === 0;
+    await this.write(bytes, position);
+    assert(isSynced, 'a durable write does not sync the earlier changes to its file');
+    await this.sync();
+  }
+
   async truncate(size: number): Promise<void> {
     this.#checkWritable('truncate');
     assert(size >= 0 && size <= this.#node.now.length, 'truncate must not extend a file');

@@ -6,7 +6,20 @@ import fs from 'node:fs';
 import { getBuiltinModule } from 'node:process';
 import type { Worker } from 'node:worker_threads';
 
-const NAMES = ['open', 'close', 'stat', 'fstat', 'write', 'ftruncate', 'fsync', 'fdatasync', 'rename', 'utimes'] as const;
+const NAMES = [
+  'open',
+  'close',
+  'stat',
+  'fstat',
+  'statfs',
+  'write',
+  'writev',
+  'ftruncate',
+  'fsync',
+  'fdatasync',
+  'rename',
+  'utimes',
+] as const;
 type Name = (typeof NAMES)[number];
 
 /**
@@ -31,7 +44,7 @@ const port = process.getBuiltinModule('node:worker_threads').parentPort;
 port.on('message', ([name, args]) => {
   try {
     const result = fs[name + 'Sync'](...args);
-    port.postMessage({ result: typeof result === 'object' ? { mode: result.mode, size: result.size } : result });
+    port.postMessage({ result: typeof result === 'object' ? { mode: result.mode, size: result.size, type: result.type } : result });
   } catch ({ message, code }) {
     port.postMessage({ failure: { message, code } });
   }
@@ -63,8 +76,14 @@ export class FileThread {
   }
 
   #post({ name, args }: Call): void {
+    // Cloning a view would copy all of its buffer.
+    if (name === 'writev') {
+      const [fd, views, position] = args as [number, Uint8Array[], number];
+      const copies = views.map((view) => new Uint8Array(view));
+      const buffers = copies.map((copy) => copy.buffer);
+      return this.#worker?.postMessage([name, [fd, copies, position]], buffers);
+    }
     if (name !== 'write') return this.#worker?.postMessage([name, args]);
-    // Cloning the view would copy all of its buffer.
     const [fd, bytes, offset, length, position] = args as [number, Uint8Array, number, number, number];
     const copy = new Uint8Array(bytes.subarray(offset, offset + length));
     this.#worker?.postMessage([name, [fd, copy, 0, length, position]], [copy.buffer]);

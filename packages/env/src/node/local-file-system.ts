@@ -1,5 +1,7 @@
 // Detects whether a path is on a local file system, which no other machine can have mounted.
-import { statfs } from 'node:fs/promises';
+import fs from 'node:fs';
+import { promisify } from 'node:util';
+import type { FileCalls } from './file-thread.ts';
 
 /** The Linux magic numbers (see statfs(2)) of file systems that only one kernel mounts at a time. */
 const LOCAL: ReadonlySet<number> = new Set([
@@ -14,7 +16,7 @@ const LOCAL: ReadonlySet<number> = new Set([
 ]);
 
 /** Returns false if the file system is shared or of an unknown type. */
-export async function isLocal(path: string): Promise<boolean> {
-  const { type } = await statfs(path).catch(() => ({ type: 0 }));
+export async function isLocal(path: string, calls: FileCalls = fs): Promise<boolean> {
+  const { type } = await promisify(calls.statfs)(path).catch(() => ({ type: 0 }));
   return LOCAL.has(type);
 }

@@ -75,12 +75,13 @@ test('once the pool has been full, nothing that a log does waits for it, not eve
     await file.write(bytes.subarray(2), 0);
     await file.truncate(6);
     await file.sync();
+    await file.writeDurably(bytes.subarray(1, 4), 6);
     await fs.rename(`${directory}/new`, `${directory}/log`);
     await fs.syncDirectory(directory);
     await file.close();
     assert.equal(bytes.toString(), '..record..');
-    assert.equal(readFileSync(`${directory}/log`, 'utf8'), 'record');
-    assert.deepEqual(await Promise.all(['log', 'new', 'LOCK'].map((name) => fs.sizeOf(`${directory}/${name}`))), [6, undefined, undefined]);
+    assert.equal(readFileSync(`${directory}/log`, 'utf8'), 'record.re');
+    assert.deepEqual(await Promise.all(['log', 'new', 'LOCK'].map((name) => fs.sizeOf(`${directory}/${name}`))), [9, undefined, undefined]);
     await assert.rejects(fs.open(`${directory}/log`, 'create'), { name: 'FsError', code: 'exists' });
   });
   await lock.release();

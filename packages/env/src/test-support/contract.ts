@@ -71,6 +71,17 @@ function fileTests(createFixture: CreateFixture): void {
     assert.equal(await env.fs.sizeOf(`${directory}/a`), 11);
   });
 
+  test('a durable write overwrites and extends like any other', async (t) => {
+    const { env, directory } = await createFixture(t);
+    const file = await env.fs.open(`${directory}/a`, 'create');
+    await file.writeDurably(utf8('hello'), 0);
+    await file.writeDurably(utf8('J'), 0);
+    await file.writeDurably(utf8('y fish'), 4);
+    assert.deepEqual([file.size(), readAll(file, 20)], [10, 'Jelly fish']);
+    await file.close();
+    await rejectsWith(file.writeDurably(utf8('x'), 0), 'closed', `${directory}/a`);
+  });
+
   test('a read can request more than 2 GiB', async (t) => {
     const { env, directory } = await createFixture(t);
     await makeFile(env, `${directory}/a`, 'hello');
