@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { sleep } from '../../lib/async.mjs';
 import { startProcess } from '../../lib/processes.mjs';
 import { readFields } from '../../lib/procfs.mjs';
+import { slowSyncsCommand } from '../../lib/slow-syncs.mjs';
 import { cutOff, starve } from '../fleet/incidents.mjs';
 import { DOWN_MS, FAILURE_MS, TICK_MS, WINDOW_MS } from './schedule.mjs';
 
@@ -38,8 +39,7 @@ const dropPackets = (cluster, ms) => endAfter(WINDOW_MS + 1000, cutOff(cluster, 
 
 /** The member's next sync returns only when strace is killed. */
 async function blockSyncs({ directory, target: { pid } }, ms) {
-  const command = `strace -f -qq -o /dev/null -e trace=fdatasync,fsync -e inject=fdatasync,fsync:delay_exit=60s -p ${pid}`;
-  await using tracer = startProcess(command.split(' '), join(directory, 'strace.log'));
+  await using tracer = startProcess(slowSyncsCommand(pid, 60_000), join(directory, 'strace.log'));
   await tracer.waitWhileRunning('strace to attach', () => readFields(`/proc/${pid}/status`).TracerPid > 0);
   await sleep(ms);
 }

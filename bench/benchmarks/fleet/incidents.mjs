@@ -4,6 +4,7 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { secondsSince, sleep } from '../../lib/async.mjs';
 import { startProcess } from '../../lib/processes.mjs';
+import { slowSyncsCommand } from '../../lib/slow-syncs.mjs';
 
 const SLOW_SYNC_MS = 200;
 export const HUNG_SYNC_MS = 10_000;
@@ -48,8 +49,7 @@ export const incidents = {
 const stopSoon = (member, signal) => sleep(STOP_AFTER_MS).then(() => member.stop(signal));
 
 export function delaySyncs({ directory }, { pid }, ms) {
-  const command = `strace -f -qq -o /dev/null -e trace=fdatasync,fsync -e inject=fdatasync,fsync:delay_exit=${ms * 1000} -p ${pid}`;
-  const tracer = startProcess(command.split(' '), join(directory, 'strace.log'));
+  const tracer = startProcess(slowSyncsCommand(pid, ms), join(directory, 'strace.log'));
   return async () => {
     // strace exits at once if it may not attach.
     await tracer.assertRunning();
