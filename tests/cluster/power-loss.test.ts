@@ -1,6 +1,6 @@
-// Tests the storage engine against power loss on a real file system. A child process writes to a store on ext4, which
-// is shut down at a random time and remounted. Every acknowledged write must survive, and the store must be intact. The
-// test is skipped if the host cannot mount ext4 (see support/ext4.ts).
+// Tests the storage engine and the Raft log against power loss on a real file system. A child process writes to a store on
+// ext4, which is shut down at a random time and remounted. Every acknowledged write must survive, and the store must be
+// intact. The tests are skipped if the host cannot mount ext4 (see support/ext4.ts).
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,6 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { type Random, seededRandom } from '@distrokv/base';
 import { createNodeEnv } from '@distrokv/env';
 import { verifyStore } from '@distrokv/lsm';
+import { open } from 'distrokv';
 import { Ext4 } from '../support/ext4.ts';
 import { openWriterStore, verifyUnits } from '../support/lsm-writer.ts';
 import { isSoak } from '../support/tier.ts';
@@ -28,8 +29,8 @@ const DISK_BYTES = 96 << 20;
  * Acknowledgments that arrive during the ioctl are ignored. In that window, even a process that only appends and calls
  * fdatasync sees a success for lost data in about one run in fifteen, which a real power failure cannot cause.
  */
-async function writeUntilPowerIsLost(disk: Ext4, directory: string, random: Random): Promise<number> {
-  const writer = spawn(process.execPath, [fileURLToPath(new URL('../support/lsm-writer.js', import.meta.url)), directory], {
+async function writeUntilPowerIsLost(program: string, disk: Ext4, directory: string, random: Random): Promise<number> {
+  const writer = spawn(process.execPath, [fileURLToPath(new URL(`../support/${program}.js`, import.meta.url)), directory], {
     stdio: ['ignore', 'pipe', 'ignore'],
   });
   const exited = once(writer, 'exit');
@@ -60,7 +61,7 @@ test(`no acknowledged write is lost in repeated power losses (seed ${SEED})`, as
   const directory = join(disk.directory, 'db');
   let acknowledged = 0;
   for (let round = 0; round < ROUNDS; round++) {
-    acknowledged = Math.max(acknowledged, await writeUntilPowerIsLost(disk, directory, random));
+    acknowledged = Math.max(acknowledged, await writeUntilPowerIsLost('lsm-writer', disk, directory, random));
     disk.unmount();
     disk.mount();
     const { faults } = await verifyStore(createNodeEnv(), directory);
@@ -72,6 +73,22 @@ test(`no acknowledged write is lost in repeated power losses (seed ${SEED})`, as
     acknowledged = written;
   }
   t.diagnostic(`${ROUNDS} rounds, ${acknowledged} units`);
+});
+
+test(`an embedded store keeps the writes that synced themselves in repeated power losses (seed ${SEED})`, async (t: TestContext) => {
+  const disk = Ext4.create(DISK_BYTES);
+  if (typeof disk === 'string') return t.skip(disk);
+  t.after(() => disk.remove());
+  const random = seededRandom(SEED);
+  const directory = join(disk.directory, 'store');
+  for (let round = 0; round < ROUNDS / 2; round++) {
+    const acknowledged = await writeUntilPowerIsLost('embedded-writer', disk, directory, random);
+    disk.unmount();
+    disk.mount();
+    await using kv = await open(directory);
+    const stored = Number(await kv.get('count'));
+    assert.ok(stored >= acknowledged, `round ${round}: the count is ${stored}, but ${acknowledged} was acknowledged`);
+  }
 });
 
 test('the disk works again after a power loss, although another mount namespace had it mounted', async (t: TestContext) => {

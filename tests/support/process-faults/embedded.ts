@@ -7,6 +7,8 @@ try {
   const kv = await open(process.argv[2] as string);
   // Enough for the flush to use its thread.
   for (let i = 0; i < 4; i++) await kv.set(`large/${i}`, randomBytes(256 << 10).toString('hex'));
+  // Enough for the log to have its whole reserve, after which a write syncs itself.
+  for (let i = 0; i < 40; i++) await kv.set('small', 'value');
   process.stdout.write('closing\n');
   await kv.close({ timeout: '1s' });
 } catch (error) {

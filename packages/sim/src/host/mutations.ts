@@ -75,6 +75,13 @@ export const mutations: readonly Mutation[] = [
     ciSeed: 15,
   },
   {
+    name: 'takes a plain write of the Raft log for a durable one',
+    file: 'log-file/dist/log-writer.js',
+    find: 'this.#file.writeDurably(',
+    replace: 'this.#file.write(',
+    ciSeed: 15,
+  },
+  {
     name: 'does not recover its term and vote',
     file: 'server/dist/consensus/raft-log/log-state.js',
     find: 'this.#hardState = batch.hardState;',

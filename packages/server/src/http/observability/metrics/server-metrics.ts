@@ -92,8 +92,12 @@ export function* serverMetrics(context: ServiceContext, events: ServerEvents): I
   yield gauge('etcd_debugging_server_alarms', 'Active alarms of all members.', alarms);
   yield gauge('etcd_debugging_auth_revision', 'Current revision of users, roles and permissions.', store.auth.revision);
   const { syncs, writes, writtenBytes } = replica.logMetrics;
-  yield histogram('etcd_disk_wal_fsync_duration_seconds', 'Latency of Raft log fsync calls, in seconds.', syncs);
-  yield histogram('etcd_disk_wal_write_duration_seconds', 'Latency of Raft log writes, excluding fsync, in seconds.', writes);
+  yield histogram(
+    'etcd_disk_wal_fsync_duration_seconds',
+    'Latency of Raft log syncs, including writes that sync themselves, in seconds.',
+    syncs,
+  );
+  yield histogram('etcd_disk_wal_write_duration_seconds', 'Latency of Raft log writes, most of which sync themselves, in seconds.', writes);
   yield gauge('etcd_disk_wal_write_bytes_total', 'Total bytes written to the Raft log.', writtenBytes);
   const commitHelp = 'Latency of committing the changes of a log entry to the storage engine, including write stalls, in seconds.';
   yield histogram('etcd_disk_backend_commit_duration_seconds', commitHelp, commits);
