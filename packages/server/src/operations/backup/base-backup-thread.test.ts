@@ -42,7 +42,7 @@ test('a worker thread writes a base backup to a directory, reports failures, and
   }
 });
 
-test('no thread is started for a base backup that somebody already waits for', async (t) => {
+test('an embedded store starts no thread for a base backup that somebody already waits for', async (t) => {
   const root = await mkdtemp(join(tmpdir(), 'distrokv-test-'));
   const onWorker = t.mock.fn();
   process.on('worker', onWorker);
@@ -52,9 +52,9 @@ test('no thread is started for a base backup that somebody already waits for', a
     await withEngine(env, job.directory, (engine) => engine.flush());
     const archive = new Archive(new DirectoryBackupTarget(env, join(root, 'backup')), { env });
     const { signal } = new AbortController();
-    await uploadCheckpoint({ env, signal, hurried: Promise.resolve() }, archive, job);
+    await uploadCheckpoint({ env, signal, isEmbedded: true, hurried: Promise.resolve() }, archive, job);
     assert.equal(onWorker.mock.callCount(), 0);
-    await uploadCheckpoint({ env, signal, hurried: new Promise(() => {}) }, archive, job);
+    await uploadCheckpoint({ env, signal, isEmbedded: false, hurried: Promise.resolve() }, archive, job);
     assert.equal(onWorker.mock.callCount(), 1);
   } finally {
     process.off('worker', onWorker);

@@ -52,8 +52,9 @@ export interface BaseBackupJob {
 }
 
 /**
- * Uploads a checkpoint as a base backup and returns its size in bytes. Each part is compressed while the one before it is
- * compressed or stored. That occupies at most two threads of the pool that the Raft log needs, and the target gets one call at a time.
+ * Uploads a checkpoint as a base backup and returns its size in bytes. Each part is compressed while the one before
+ * it is compressed or stored. That occupies at most two threads of the pool that the Raft log needs, and the target
+ * gets one call at a time.
  */
 export async function writeBaseBackup(
   env: Env,

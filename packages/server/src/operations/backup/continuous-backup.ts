@@ -71,6 +71,7 @@ export interface ContinuousBackupOptions extends RunOptions {
    * leftovers from earlier runs at startup.
    */
   readonly directory: string;
+  readonly isEmbedded: boolean;
   /** Called if the target is refused, if the store has been replaced, or if the Raft log is corrupt and there are peers to recover from. */
   readonly onFatal: (error: DamageError | RefusedTargetError | ReplacedError) => void;
 }
@@ -149,8 +150,8 @@ export class ContinuousBackup {
    * Called when a member is ready. A sole member takes a mark, without which a restore could not tell its first writes from
    * writes of the time when it was down. An embedded one also starts a round, because its process may exit before the first tick.
    */
-  async onReady(isEmbedded: boolean): Promise<void> {
-    const { replica, settings, onFatal } = this.#options;
+  async onReady(): Promise<void> {
+    const { replica, settings, isEmbedded, onFatal } = this.#options;
     if (replica.isCurrent) await this.#marks.take();
     const check = settings.isTakeover === true || this.#run ? Promise.resolve() : this.#checkTarget();
     const refusal = await this.#within(START_CHECK_MS, check).catch((error: unknown) => error);
@@ -526,10 +527,10 @@ export class ContinuousBackup {
   }
 
   async #takeBaseBackup(shipper: LogShipper): Promise<void> {
-    const { env, logger, store, log, directory } = this.#options;
+    const { env, logger, store, log, directory, isEmbedded } = this.#options;
     const { archive, timeline, logBytes } = shipper;
     const { promise: hurried } = (this.#hurry = Promise.withResolvers<void>());
-    const job = { env, logger, store, log, hurried, directory: `${directory}/backup`, signal: this.#abort.signal };
+    const job = { env, logger, store, log, hurried, isEmbedded, directory: `${directory}/backup`, signal: this.#abort.signal };
     // Their room may be what this attempt or the log needs. A failure to remove them must not prevent a backup.
     const removeUnfinished = (): Promise<void> => removeUnfinishedBases(archive, timeline, store.members.length > 1).catch(() => {});
     await removeUnfinished();

@@ -24,6 +24,7 @@ export interface TakeBaseBackupOptions {
   readonly log: RaftLog;
   /** Resolves when somebody waits for the base backup, which lifts its rate limit. */
   readonly hurried: Promise<void>;
+  readonly isEmbedded: boolean;
   /** The parent directory for temporary checkpoints. */
   readonly directory: string;
   readonly signal: AbortSignal;
@@ -31,7 +32,7 @@ export interface TakeBaseBackupOptions {
 
 export async function takeBaseBackup(
   shipper: LogShipper,
-  { env, logger, store, log, hurried, directory: parent, signal }: TakeBaseBackupOptions,
+  { env, logger, store, log, hurried, isEmbedded, directory: parent, signal }: TakeBaseBackupOptions,
 ): Promise<CurrentBaseBackup> {
   const { archive, timeline } = shipper;
   const directory = `${parent}/${hex(env.random.bytes(4))}`;
@@ -44,7 +45,7 @@ export async function takeBaseBackup(
     const { appliedIndex: index, revision } = await readCheckpointState(env, directory);
     const name = baseBackupName(timeline, { index, revision, timeMs });
     const job = { base: name, directory, metadata: { clockMs, digest: digestAt(log, index) } };
-    const bytes = await uploadCheckpoint({ env, hurried, signal }, archive, job);
+    const bytes = await uploadCheckpoint({ env, hurried, isEmbedded, signal }, archive, job);
     return { name, index, revision, timeMs, bytes, keyId: archive.keyId, clockMs };
   } finally {
     await discardCheckpoint(env.fs, logger, directory);
@@ -53,7 +54,7 @@ export async function takeBaseBackup(
 
 /** Verifies a checkpoint, uploads it, and returns its size in bytes. */
 export async function uploadCheckpoint(
-  { env, hurried, signal }: Pick<TakeBaseBackupOptions, 'env' | 'hurried' | 'signal'>,
+  { env, hurried, isEmbedded, signal }: Pick<TakeBaseBackupOptions, 'env' | 'hurried' | 'isEmbedded' | 'signal'>,
   archive: Archive,
   job: BaseBackupJob,
 ): Promise<number> {
@@ -72,7 +73,8 @@ export async function uploadCheckpoint(
   pacer.restart(BACKUP_BYTES_PER_SECOND);
   const { folder, options } = archive;
   // Whoever waits would also wait for the thread to load its code, and for all work that has a higher priority.
-  const usesThread = folder !== undefined && env.fs.isHost && !isHurried;
+  // A server uses the thread anyway, because its memory limit relies on `withBufferGc`.
+  const usesThread = folder !== undefined && env.fs.isHost && !(isHurried && isEmbedded);
   const onThread = usesThread ? writeOnThread(env.fs, { ...job, folder, keys: options.keys }, signal, hurried) : undefined;
   return onThread ?? writeBaseBackup(env, archive, pacer, job);
 }

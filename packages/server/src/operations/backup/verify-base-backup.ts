@@ -40,8 +40,8 @@ async function findFault(env: Env, directory: string, options: VerifyOptions): P
 const describeFault = ({ file, offset, what }: Fault): string => `${file.slice(file.lastIndexOf('/') + 1)} at byte ${offset}: ${what}`;
 
 /**
- * Downloads a base backup and verifies its store. `job.verified` then holds the names and sizes of its files, or nothing after
- * a failure. Throws `CorruptStoreError`, and the errors of `readBaseBackup`.
+ * Downloads a base backup and verifies its store. `job.verified` then holds the names and sizes of its files, or
+ * nothing after a failure. Throws `CorruptStoreError`, and the errors of `readBaseBackup`.
  */
 export async function fetchBaseBackup(
   env: Env,
