@@ -162,7 +162,7 @@ const builtinsByCall = {
   name: 'builtins-by-call',
   renderChunk(code, { name }) {
     const taken = code.replace(
-      /^import (?:(\w+)(?:, )?)?(\* as \w+|\{[^}]*\})? ?from "(?:node:)?([\w/]+)";$/gm,
+      /^import (?:([\w$]+)(?:, )?)?(\* as [\w$]+|\{[^}]*\})? ?from "(?:node:)?([\w/]+)";$/gm,
       (line, whole, names, module) => {
         if (!builtinModules.includes(module)) return line;
         const parts = [whole, names?.replace('* as ', '').replaceAll(' as ', ': ')].filter(Boolean);

@@ -147,6 +147,11 @@ test('no entry point depends on `import.meta`, which a CommonJS bundle lacks', (
   );
 });
 
+test('the CLI and an embedded store import no built-in module, which would evaluate all its lazy exports', () => {
+  for (const file of new Set([...importClosure('part-commands.js'), ...importClosure('part-embedded.js')]))
+    assert.equal(/^import .* from "node:.*/m.exec(fs.readFileSync(path.join(installed, 'dist', file), 'utf8'))?.[0], undefined);
+});
+
 test('an embedded store loads no code for ports, peers, backups, repairs or CBOR, and not `node:crypto`', () => {
   const read = (file: string): string => fs.readFileSync(path.join(installed, 'dist', file), 'utf8');
   const code = importClosure('part-embedded.js').map(read).join('');
