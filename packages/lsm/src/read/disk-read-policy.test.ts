@@ -27,6 +27,15 @@ function setUp(diskReads: () => number | undefined = () => undefined, onFirstSlo
       policy.end();
       return true;
     },
+    /** Like `read`, for a read whose system call is followed by `decodeMs` of work. */
+    readAndDecode: (ms: number, decodeMs: number) => {
+      if (policy.begin() !== 'now') return false;
+      nowMs += ms;
+      policy.onReturned();
+      nowMs += decodeMs;
+      policy.end();
+      return true;
+    },
     isDiskSlow: () => policy.isDiskSlow(),
     wait: (ms: number) => void (nowMs += ms),
     endIteration: () => {
@@ -145,6 +154,26 @@ test('slow reads without disk activity send nothing to the background until ther
   while (!read(0));
   diskReads = undefined;
   assert.deepEqual(slowReads(2), [true, false], 'without a counter, every slow read is a disk read');
+});
+
+test('slow decoding uses up the budget of an iteration, but sends no read to the background', () => {
+  const { readAndDecode, endIteration } = setUp();
+  for (let iteration = 0; iteration < 20; iteration++) {
+    let reads = 0;
+    while (readAndDecode(1 / 256, 1)) reads++;
+    assert.equal(reads, 5);
+    endIteration();
+  }
+  assert.ok(readAndDecode(1, 0));
+  assert.ok(!readAndDecode(0, 0), 'a slow system call still counts');
+});
+
+test('the slow reads of a process that has just started are not taken for a disk that the OS does not count', () => {
+  const { read, endIteration } = setUp(() => 0);
+  for (let i = 0; i < 1000; i++) {
+    assert.ok(read(i % 4 === 0 ? 0.1 : 2), `read ${i}`);
+    endIteration();
+  }
 });
 
 test('reads that exceed the budget of an iteration wait for the next one', async () => {

@@ -10,6 +10,8 @@
 //
 // A read is also slow if its thread was descheduled. On a busy machine that happens a hundred times per second and
 // would send most cached reads to the thread pool, so the policy asks the OS whether a disk read really took place.
+// Only the system call is judged. Decoding is slow until V8 has compiled it, and if that sent the first reads of a
+// process to the thread pool, they would take several times as long as they do anyway.
 //
 // Synchronous reads may take at most 5 ms of one event-loop iteration. Further reads wait for the next iteration, so
 // that other events are not starved.
@@ -21,16 +23,20 @@ import type { Clock, Timers } from '@distrokv/env';
 
 /** A read that takes this long either went to the disk or was descheduled. */
 const SLOW_READ_MS = 0.05;
-/** Verifying and decompressing a large block or value takes this long per byte, even from the page cache. */
-const DECODE_MS_PER_BYTE = 4e-6;
+/** Copying a large value into new memory takes up to this long per byte, even from the page cache. */
+const COPY_MS_PER_BYTE = 4e-6;
 /** The number of reads sent to the thread pool for each millisecond that a slow read blocked. */
 const BACKGROUND_READS_PER_SLOW_MS = 500;
 /** Caps that number, in case the disk or the process was paused. */
 const MAX_BACKGROUND_READS = 4096;
 /** That number expires after this many times the duration of the slow read. */
 const EXPIRY_FACTOR = 100;
-/** After this many slow reads in a row that the OS did not count, assume a disk whose reads it never counts. */
+/**
+ * After this many reads in a row that the OS did not count, and that took as long as a network's round trip, assume a
+ * disk whose reads it never counts. A process that has just started needs up to half as long for the page cache.
+ */
 const MAX_UNEXPLAINED_SLOW_READS = 8;
+const UNEXPLAINED_SLOW_READ_MS = 0.2;
 /** The time that synchronous reads may take in one event-loop iteration. */
 const ITERATION_BUDGET_MS = 5;
 /**
@@ -67,6 +73,9 @@ export class DiskReadPolicy {
   /** The same, but only among reads that the OS confirms went to the disk, so a delayed cache hit cannot end the run. */
   #longDiskReadsInARow = 0;
   #startMs = 0;
+  /** When the system call of the current read returned. */
+  #returnedMs: number | undefined;
+  #isReading = false;
   /** Whether the current read cannot wait, and so takes nothing from the budget of the iteration. */
   #isBlocking = false;
   /** The time spent in synchronous reads during this iteration, or undefined before the first one. */
@@ -91,16 +100,26 @@ export class DiskReadPolicy {
       return 'background';
     }
     if (this.#enterIteration() >= ITERATION_BUDGET_MS) return 'next-iteration';
-    this.#startMs = this.#clock.monotonicMs();
-    return 'now';
+    return this.#start();
   }
 
   /** Like `begin`, for a read that cannot wait. It takes nothing from the budget of the iteration. */
   beginBlocking(): 'now' {
     this.#enterIteration();
     this.#isBlocking = true;
+    return this.#start();
+  }
+
+  #start(): 'now' {
+    this.#isReading = true;
+    this.#returnedMs = undefined;
     this.#startMs = this.#clock.monotonicMs();
     return 'now';
+  }
+
+  /** Called when a synchronous read of a file has returned, whether or not it is one that `begin` has allowed. */
+  onReturned(): void {
+    if (this.#isReading) this.#returnedMs = this.#clock.monotonicMs();
   }
 
   /** Returns the time that reads have taken in this iteration. */
@@ -118,9 +137,11 @@ export class DiskReadPolicy {
 
   /** `bytes` is the size of what was read, after decompression. It may be omitted for an ordinary block. */
   end(bytes = 0): void {
-    const elapsedMs = this.#clock.monotonicMs() - this.#startMs;
-    if (!this.#isBlocking) this.#blockedMs = (this.#blockedMs ?? 0) + elapsedMs;
-    const waitedMs = elapsedMs - bytes * DECODE_MS_PER_BYTE;
+    const nowMs = this.#clock.monotonicMs();
+    this.#isReading = false;
+    if (!this.#isBlocking) this.#blockedMs = (this.#blockedMs ?? 0) + nowMs - this.#startMs;
+    const elapsedMs = (this.#returnedMs ?? nowMs) - this.#startMs;
+    const waitedMs = elapsedMs - bytes * COPY_MS_PER_BYTE;
     if (waitedMs < SLOW_READ_MS) {
       this.#unexplainedSlowReads = 0;
       return;
@@ -128,7 +149,10 @@ export class DiskReadPolicy {
     this.#longReadsInARow = extendRun(this.#longReadsInARow, waitedMs);
     const wasCounted = this.#wasCountedAsDiskRead();
     if (wasCounted) this.#longDiskReadsInARow = extendRun(this.#longDiskReadsInARow, waitedMs);
-    else if (++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
+    else {
+      this.#unexplainedSlowReads = waitedMs < UNEXPLAINED_SLOW_READ_MS ? 0 : this.#unexplainedSlowReads + 1;
+      if (this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
+    }
     this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
     this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
     if (Math.max(this.#longReadsInARow, wasCounted ? this.#longDiskReadsInARow : 0) < SLOW_DISK_READS) return;

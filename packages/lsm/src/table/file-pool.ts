@@ -24,6 +24,8 @@ export class FilePool {
    * full.
    */
   readonly #open = new Set<PooledFile>();
+  /** Called when a synchronous read has returned, before its bytes are decoded. */
+  onSyncRead: () => void = () => {};
 
   /** The pool exceeds `maxOpen` only while that many files have reads in flight. */
   constructor(fs: FileSystem, maxOpen: number) {
@@ -135,7 +137,9 @@ export class PooledFile {
     this.#checkOpen();
     this.#file ??= this.#pool.openHandleSync(this.path);
     this.#pool.touch(this);
-    return this.#file.readSync(into, position);
+    const bytesRead = this.#file.readSync(into, position);
+    this.#pool.onSyncRead();
+    return bytesRead;
   }
 
   async read(into: Uint8Array, position: number): Promise<number> {
