@@ -51,10 +51,13 @@ export function assemble(resources: Resources, recovered: Recovered, flush: () =
   const health = new Health(settings, { 'too-many-files': () => files.releaseHandles(), 'no-space': () => space.markFull() });
   const tree = new Tree(settings, retained.manifest, files, cache, (retentions) => keyspaces.watermarks(retentions), runs);
   const seekCompaction = new SeekCompactionTrigger(() => compactor.wake(), flush);
-  const rows = new RowCache(cache, memtables);
+  const rows = new RowCache(cache, memtables, () => tree.version.entries);
+  // A process that reads little then never pays for the row cache's memory, nor for compiling its code.
+  if (settings.sparesMemory) rows.releaseIdleMemory();
   memtables.onFreeze(() => rows.clear());
   const onSlowDisk = (): void => settings.logger.info('reads from disk are slow, so large operations now prefetch what they read', {});
   const policy = new DiskReadPolicy(clock, timers, () => fs.diskReads(), onSlowDisk);
+  files.onSyncRead = () => policy.onReturned();
   const reader = new Reader(memtables, rows, tree, health, seekCompaction, policy);
   const reads = (): number => reader.reads;
   keyspaces.attach(reader);
@@ -67,6 +70,7 @@ export function assemble(resources: Resources, recovered: Recovered, flush: () =
     reader,
     flush: flushUnlessDiskFull,
     stopThread: () => thread?.stopIfIdle() ?? true,
+    afterBurst: settings.afterBurst,
   });
   // With a simulated file system there is no host to return memory to, so the reclaimer never starts.
   const onWrite = fs.isHost ? (): void => reclaimer.noteActivity() : (): void => {};

@@ -5,6 +5,10 @@
 // memory. So while a significant amount is in use, the reclaimer periodically counts the reads and writes since its
 // previous check. If there were few, it flushes the memtable and releases the rest. It never forces a garbage
 // collection, which would pause the host's whole heap.
+//
+// Released buffers are therefore freed only by the host's next full collection. V8 runs two of those when a process has
+// become quiet, the first after eight seconds or more, and then none until it is busy again. With `afterBurst`, a second
+// and shorter check releases a large amount before they come. It would otherwise stay for as long as the host is idle.
 import type { Timer, Timers } from '@distrokv/env';
 import type { Memtables } from './memtable/memtable-list.ts';
 import type { Reader } from './read/reader.ts';
@@ -21,6 +25,10 @@ export const THREAD_IDLE_MS = 4000;
 const BUSY_OPERATIONS = 5000;
 /** Less memory than this is not worth a flush or a periodic check. */
 const MIN_RECLAIM_BYTES = 4 << 20;
+/** This much memory makes a burst, which ends with the first `BURST_CHECK_MS` that have fewer than `BURST_OPERATIONS`. */
+const BURST_BYTES = 16 << 20;
+export const BURST_CHECK_MS = 3000;
+const BURST_OPERATIONS = 30;
 
 export interface IdleReclaimerOptions {
   readonly timers: Timers;
@@ -31,6 +39,8 @@ export interface IdleReclaimerOptions {
   readonly flush: () => void;
   /** Stops the background thread unless it has work. Returns whether no thread is running now. */
   readonly stopThread: () => boolean;
+  /** See `MemberOptions.afterBurst`. */
+  readonly afterBurst: (() => void) | undefined;
 }
 
 export class IdleReclaimer {
@@ -39,6 +49,7 @@ export class IdleReclaimer {
   /** The total number of reads and writes at the previous check. */
   #lastOperations = 0;
   #threadTimer: Timer | undefined;
+  #burstTimer: Timer | undefined;
 
   constructor(options: IdleReclaimerOptions) {
     this.#options = options;
@@ -46,9 +57,11 @@ export class IdleReclaimer {
 
   /** Called after a write or a cache fill. Starts the periodic check once enough memory is in use. */
   noteActivity(): void {
-    const { memtables, cache } = this.#options;
+    const { memtables, rows, cache, afterBurst } = this.#options;
     if (this.#timer === undefined && (memtables.activeBytes >= MIN_RECLAIM_BYTES || cache.dataBytes >= MIN_RECLAIM_BYTES))
       this.#scheduleCheck();
+    if (afterBurst === undefined || this.#burstTimer !== undefined) return;
+    if (memtables.activeBytes + rows.borrowedBytes + cache.dataBytes >= BURST_BYTES) this.#watchBurst();
   }
 
   /** Called when the background thread starts. Stops the thread after `THREAD_IDLE_MS` without writes. */
@@ -64,6 +77,21 @@ export class IdleReclaimer {
   stop(): void {
     this.#timer?.cancel();
     this.#threadTimer?.cancel();
+    this.#burstTimer?.cancel();
+  }
+
+  /** The total number of reads and writes so far. */
+  get #operations(): number {
+    return this.#options.memtables.sequence + this.#options.reader.reads;
+  }
+
+  #watchBurst(): void {
+    const before = this.#operations;
+    this.#burstTimer = this.#options.timers.after(BURST_CHECK_MS, () => {
+      if (this.#operations - before >= BURST_OPERATIONS) this.#watchBurst();
+      // A large cache takes several checks to release.
+      else if (!this.#release()) this.noteActivity();
+    });
   }
 
   #scheduleCheck(): void {
@@ -75,11 +103,18 @@ export class IdleReclaimer {
 
   /** Releases memory if the engine was idle since the previous check. Returns true if nothing is left to release. */
   #reclaimIfIdle(): boolean {
-    const { memtables, rows, cache, reader, flush, stopThread } = this.#options;
-    const operations = memtables.sequence + reader.reads;
+    const operations = this.#operations;
     const isBusy = operations - this.#lastOperations >= BUSY_OPERATIONS;
     this.#lastOperations = operations;
-    if (isBusy) return false;
+    return !isBusy && this.#release();
+  }
+
+  /** Returns true if nothing is left to release. */
+  #release(): boolean {
+    const { memtables, rows, cache, reader, flush, stopThread, afterBurst } = this.#options;
+    if (this.#burstTimer !== undefined) afterBurst?.();
+    this.#burstTimer?.cancel();
+    this.#burstTimer = undefined;
     rows.releaseIdleMemory();
     reader.releaseIdleMemory();
     cache.releaseIdleMemory();

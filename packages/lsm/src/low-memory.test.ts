@@ -8,7 +8,9 @@ import { seededRandom, utf8 } from '@distrokv/base';
 import { type Env, createNodeEnv } from '@distrokv/env';
 import type { Engine } from './engine.ts';
 import { openEngine } from './open.ts';
-import { IDLE_CHECK_MS, THREAD_IDLE_MS } from './idle-reclaimer.ts';
+import type { MemberOptions } from './options.ts';
+import { ROWS_TO_WAKE } from './row-cache/row-cache.ts';
+import { BURST_CHECK_MS, IDLE_CHECK_MS, THREAD_IDLE_MS } from './idle-reclaimer.ts';
 import { INITIAL_CAPACITY_BYTES, MISS_WINDOW_MS } from './table/cache-growth.ts';
 
 const MIB = 1 << 20;
@@ -25,10 +27,12 @@ interface ManualTime {
   threadTimeout: (() => void) | undefined;
   /** Runs the next idle check. */
   idleCheck: (() => void) | undefined;
+  /** Runs the next check for the end of a burst. */
+  burstCheck?: (() => void) | undefined;
 }
 
 /** Opens an engine on the real disk, with a clock that only the test advances. */
-async function open(t: TestContext): Promise<{ engine: Engine; time: ManualTime }> {
+async function open(t: TestContext, more: MemberOptions & { memtableBytes?: number } = {}): Promise<{ engine: Engine; time: ManualTime }> {
   const directory = mkdtempSync(join(tmpdir(), 'distrokv-sparing-'));
   const host = createNodeEnv();
   const time: ManualTime = { ms: 0, threadTimeout: undefined, idleCheck: undefined };
@@ -38,10 +42,11 @@ async function open(t: TestContext): Promise<{ engine: Engine; time: ManualTime 
     if (delayMs <= 50) return host.timers.after(delayMs, callback);
     if (delayMs === THREAD_IDLE_MS) time.threadTimeout = callback;
     if (delayMs === IDLE_CHECK_MS) time.idleCheck = callback;
+    if (delayMs === BURST_CHECK_MS) time.burstCheck = callback;
     return { cancel: () => {} };
   };
   const env = { ...host, clock: { ...host.clock, monotonicMs: () => time.ms }, timers: { ...host.timers, after } };
-  const engine = await openEngine({ env, directory, ...options, memtableBytes: 8 * MIB, mergeFanIn: 16 });
+  const engine = await openEngine({ env, directory, ...options, memtableBytes: 8 * MIB, mergeFanIn: 16, ...more });
   t.after(async () => {
     await engine.close();
     rmSync(directory, { recursive: true });
@@ -127,10 +132,56 @@ test('the row cache is released when idle, even if the block cache is small', as
   await engine.settle();
   runIdleChecks();
   const kv = engine.keyspace('kv');
-  for (let i = 0; i < KEYS; i += 2) kv.getSync(keyOf(i));
+  // Each key is read twice, because rows without hits are not kept.
+  for (let i = 0; i < KEYS / 2; i++) kv.getSync(keyOf(i - (i % 2)));
   assert.ok(engine.stats().rowCacheBytes > 4 * MIB);
   runIdleChecks();
   assert.equal(engine.stats().rowCacheBytes, 0);
+});
+
+test('the first reads take no memory for rows, and the index of rows is sized for the store', async (t) => {
+  const { engine } = await open(t, { memtableBytes: 32 * MIB });
+  await write(engine, 0, 100);
+  const kv = engine.keyspace('kv');
+  for (let n = 0; n < ROWS_TO_WAKE; n++) kv.getSync(keyOf((100 * n) % KEYS));
+  assert.equal(engine.stats().rowCacheBytes, 0);
+  for (let i = 0; i < KEYS; i += 100) assert.deepEqual(kv.getSync(keyOf(i)), valueOf(i, 0));
+  const { rowCacheBytes } = engine.stats();
+  assert.ok(rowCacheBytes > (KEYS / 100) * VALUE_BYTES && rowCacheBytes < MIB, `${rowCacheBytes} bytes`);
+});
+
+test('with `afterBurst`, the first quiet check releases the memory of a burst, and ends the checks', async (t) => {
+  const afterBurst = t.mock.fn();
+  const { engine, time } = await open(t, { memtableBytes: 32 * MIB, afterBurst });
+  const runBurstCheck = (): void => {
+    const { burstCheck } = time;
+    time.burstCheck = undefined;
+    (burstCheck ?? assert.fail('no check is pending'))();
+  };
+  const kv = engine.keyspace('kv');
+  const put = (from: number, to: number): Promise<void> => {
+    const batch = engine.batch();
+    for (let i = from; i < to; i++) batch.put(kv, keyOf(i), new Uint8Array(100_000).fill(i));
+    return engine.write(batch);
+  };
+  await put(0, 100);
+  assert.equal(time.burstCheck, undefined, '10 MB are no burst');
+  await put(100, 199);
+  // A write takes note of the memory that the earlier ones use.
+  await put(199, 200);
+  for (let i = 0; i < 50; i++) kv.getSync(keyOf(i));
+  runBurstCheck();
+  assert.ok(engine.stats().memtableBytes > 20e6 && afterBurst.mock.callCount() === 0, 'a few reads keep the memory');
+  const flushed = new Promise<void>((resolve) => engine.onFlush(resolve));
+  runBurstCheck();
+  assert.equal(afterBurst.mock.callCount(), 1);
+  await flushed;
+  await engine.flush();
+  assert.equal(engine.stats().residentMemtableBytes, 0);
+  // One more check may have begun while the memtable was still there.
+  if (time.burstCheck !== undefined) runBurstCheck();
+  assert.equal(time.burstCheck, undefined);
+  assert.equal(kv.getSync(keyOf(199))?.[0], 199);
 });
 
 test('the background thread exits when there are no writes and restarts on demand', async (t) => {

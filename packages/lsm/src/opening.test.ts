@@ -12,8 +12,8 @@ import { keyspaces } from './test-support/model.ts';
 
 const MIB = 1 << 20;
 
-function open(env: MemoryEnv, mergeFanIn: number): Promise<Engine> {
-  return openEngine({ env, directory: '/db', keyspaces, wal: 'sync', memtableBytes: MIB, codecs: ['none'], mergeFanIn });
+function open(env: MemoryEnv, mergeFanIn: number, reserveDelayMs = 0): Promise<Engine> {
+  return openEngine({ env, directory: '/db', keyspaces, wal: 'sync', memtableBytes: MIB, codecs: ['none'], mergeFanIn, reserveDelayMs });
 }
 
 /** Returns a closed store of more than one memtable, in three overlapping runs. */
@@ -45,10 +45,34 @@ test('a store opens before its reserve is complete, and resumes compaction only 
   await engine.close();
 });
 
+test('with `reserveDelayMs`, the reserve grows only with the writes until that time has passed', async () => {
+  const env = await closedStore();
+  const engine = await open(env, 8, 10_000);
+  await env.time.advance(9000);
+  assert.equal(await reserveBytes(env), 64 << 10);
+  for (const bytes of [200_000, 1]) {
+    const batch = engine.batch();
+    batch.put(engine.keyspace('meta'), utf8('key'), env.random.bytes(bytes));
+    await engine.write(batch);
+  }
+  await env.time.advance(500);
+  assert.ok((await reserveBytes(env)) > 200_000 && (await reserveBytes(env)) < MIB);
+  await env.time.advance(1000);
+  assert.ok((await reserveBytes(env)) > MIB);
+  await engine.close();
+});
+
+test('a delayed reserve does not grow once the store is closed', async () => {
+  const env = await closedStore();
+  await (await open(env, 8, 10_000)).close();
+  await env.time.advance(20_000);
+  assert.equal(await reserveBytes(env), 64 << 10);
+});
+
 test('on a disk with little free space, the reserve is complete when the store has opened', async () => {
   const env = await closedStore();
   env.fs.capacityBytes = 64 * MIB;
-  const engine = await open(env, 8);
+  const engine = await open(env, 8, 10_000);
   assert.ok((await reserveBytes(env)) > MIB);
   await engine.close();
 });

@@ -4,10 +4,23 @@ import type { Codec, EngineOptions, ExternalLog, MemoryUse, ValueSeparation } fr
 import { LsmError } from './errors.ts';
 import { isStoreFile } from './file-names.ts';
 
+/** The options that only a member passes. Applications that open an engine do not get them. */
+export interface MemberOptions {
+  /** How long after opening the disk reserve grows to its full size, if free space is ample. It defaults to 0. */
+  readonly reserveDelayMs?: number;
+  /**
+   * Makes the engine release the memory of a burst within seconds of its end (idle-reclaimer.ts). It then calls this
+   * function, so that the member does the same.
+   */
+  readonly afterBurst?: (() => void) | undefined;
+}
+
 /** The validated options, with all defaults applied. See `EngineOptions` for their meaning. */
 export interface Settings extends Required<Omit<EngineOptions, 'directoryIsLocked'> & MemoryUse & ValueSeparation & ExternalLog> {
   readonly memtableBytes: number;
   readonly separateValueBytes: () => number;
+  readonly reserveDelayMs: number;
+  readonly afterBurst: MemberOptions['afterBurst'];
 }
 
 /** Writes stall while this many frozen memtables are waiting to be flushed. */
@@ -56,7 +69,7 @@ export async function diskBytesFor({ env: { fs }, directory, memtableBytes }: En
  * out of range.
  */
 export function resolveSettings(
-  options: EngineOptions & MemoryUse & ValueSeparation & ExternalLog,
+  options: EngineOptions & MemoryUse & ValueSeparation & ExternalLog & MemberOptions,
   diskBytes: number = Infinity,
 ): Settings {
   const names = new Set(options.keyspaces.map((keyspace) => keyspace.name));
@@ -81,6 +94,8 @@ export function resolveSettings(
     mergeBytesPerSecond: checkInteger('mergeBytesPerSecond', options.mergeBytesPerSecond ?? UNBOUNDED, 64 << 10, UNBOUNDED),
     beforeFlushCommit: options.beforeFlushCommit ?? (() => undefined),
     waitsForSpace: options.waitsForSpace ?? true,
+    reserveDelayMs: options.reserveDelayMs ?? 0,
+    afterBurst: options.afterBurst,
     onFatal: options.onFatal ?? (() => {}),
   };
 }

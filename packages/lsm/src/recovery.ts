@@ -106,7 +106,7 @@ export async function recover({ settings, files, cache, owner, space }: Resource
     // Size the reserve for one memtable, or for the store's contents if they are smaller.
     const memoryBytes = Math.min(memtables.limitBytes, tableBytes + sealed.byteLength);
     await parentsSynced;
-    await (isSpaceShort ? space.reserveNow(memoryBytes) : space.reserveLater(memoryBytes));
+    await (isSpaceShort ? space.reserveNow(memoryBytes) : space.reserveLater(memoryBytes, settings.reserveDelayMs));
     logger.info('opened the storage engine', { directory, tables: tables.length, replayed: memtables.active.entries });
     return { manifest, runs, memtables, keyspaces, sealed, wal, nextSegment };
   } catch (error) {

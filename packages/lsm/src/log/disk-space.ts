@@ -11,7 +11,8 @@ import { type Env, FsError, type Logger, type Timer } from '@distrokv/env';
 import { RESERVE } from '../file-names.ts';
 
 const POLL_INTERVAL_MS = 500;
-const CHUNK_BYTES = 1 << 20;
+/** The source of every write. Its pages are never written to, so they take no memory. */
+const ZEROS = new Uint8Array(1 << 20);
 /**
  * The reserve is synced each time it has grown past a multiple of this. Otherwise the kernel would later write all of it
  * at once, and every other sync on the disk would wait. On a full disk it is not synced, because every borrower refills it.
@@ -57,6 +58,7 @@ export class DiskSpace {
   #reserveBytes: number;
   #borrowers = 0;
   #timer: Timer | undefined;
+  #growthTimer: Timer | undefined;
   #isFull = false;
   #isClosed = false;
 
@@ -144,13 +146,17 @@ export class DiskSpace {
     if ((await this.#freeBytes()) < this.#reserveBytes) this.markFull();
   }
 
-  /** Keeps the reserve of the previous run, and grows it in the background. Writing it takes longer than opening a store. */
-  async reserveLater(memoryBytes: number): Promise<void> {
-    const { fs } = this.#options.env;
+  /**
+   * Keeps the reserve of the previous run, and grows it in the background after `delayMs`. Writing it takes longer than
+   * opening a store. Until then it grows with the memtables, so a flush always fits.
+   */
+  async reserveLater(memoryBytes: number, delayMs: number): Promise<void> {
+    const { fs, timers } = this.#options.env;
     const keptBytes = (await fs.sizeOf(this.#path).catch(() => undefined)) ?? 0;
     if (keptBytes < this.#reserveBytes) await this.fillReserve();
     else this.#reserveBytes = keptBytes;
-    this.reserveFor(memoryBytes);
+    if (delayMs === 0) this.reserveFor(memoryBytes);
+    else this.#growthTimer = timers.after(delayMs, () => this.reserveFor(memoryBytes));
   }
 
   /**
@@ -159,6 +165,7 @@ export class DiskSpace {
    */
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#growthTimer?.cancel();
     this.#timer?.cancel();
     await this.#enqueue(() => this.#resize(this.#isFull ? this.#reserveBytes : this.#initialBytes));
   }
@@ -217,7 +224,7 @@ export class DiskSpace {
       try {
         if (file.size() > bytes) await file.truncate(bytes);
         for (let size = file.size(); size < bytes; size = file.size()) {
-          await file.write(new Uint8Array(Math.min(CHUNK_BYTES, bytes - size)), size);
+          await file.write(ZEROS.subarray(0, bytes - size), size);
           if (this.#isFull || Math.floor(size / SYNC_BYTES) === Math.floor(file.size() / SYNC_BYTES)) continue;
           // `close` is about to truncate the file.
           if (this.#isClosed) break;

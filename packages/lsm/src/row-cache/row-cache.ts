@@ -48,6 +48,7 @@ export interface MemoryLender {
 export class RowCache {
   readonly #cache: BlockCache;
   readonly #lender: MemoryLender;
+  readonly #maxRows: () => number;
   #store: RowStore | undefined;
   #borrowed: readonly MemtableMemory[] = [];
   /** The `Version.epoch` that the rows belong to. */
@@ -63,7 +64,9 @@ export class RowCache {
   #isShortLived = false;
   #rowsUntilAwake = 0;
 
-  constructor(cache: BlockCache, lender: MemoryLender) {
+  /** `maxRows` returns a bound on the number of keys in the tables, which holds until the epoch ends. */
+  constructor(cache: BlockCache, lender: MemoryLender, maxRows: () => number = () => Infinity) {
+    this.#maxRows = maxRows;
     this.#cache = cache;
     this.#lender = lender;
   }
@@ -95,6 +98,8 @@ export class RowCache {
   add(epoch: number, lookup: LookupKey, found: LookupResult): boolean {
     if (this.#rowsUntilAwake > 0) {
       this.#rowsUntilAwake--;
+      // These misses say nothing about the workload, and must not begin a bypass.
+      this.#misses = 0;
       return false;
     }
     if (this.#isBypassed()) return false;
@@ -155,7 +160,7 @@ export class RowCache {
     const [first, second] = [this.#lender.lend(), this.#lender.lend()];
     if (first !== undefined && second !== undefined) {
       this.#borrowed = [first, second];
-      return new RowStore(this.#cache, [first, second], this.#lender.limitBytes);
+      return new RowStore(this.#cache, [first, second], this.#lender.limitBytes, this.#maxRows());
     }
     if (first !== undefined) this.#lender.takeBack(first);
     return undefined;

@@ -7,6 +7,8 @@ const BUCKET_SLOTS = 8;
 const BUCKET_INTS = BUCKET_SLOTS * 2;
 /** The borrowed memory is cleared in steps of this size, so that no single read pays for all of it. */
 const CLEAR_STEP_INTS = 16 << 10;
+/** With this many slots for each row, less than one row in a hundred finds its bucket full. */
+const SLOTS_PER_ROW = 2;
 
 export class RowIndex {
   /** The index is split across the memory of two memtables. The second half holds the odd hashes. */
@@ -15,9 +17,11 @@ export class RowIndex {
   /** The number of integers cleared so far in each half. */
   #cleared = 0;
 
-  constructor([first, second]: readonly [MemtableMemory, MemtableMemory]) {
+  /** Takes no more of the memory than `maxRows` need, because every page of a hash index is soon touched. */
+  constructor([first, second]: readonly [MemtableMemory, MemtableMemory], maxRows: number) {
     const ints = Math.min(first.nodes.byteLength, second.nodes.byteLength) / Int32Array.BYTES_PER_ELEMENT;
-    const buckets = 2 ** Math.floor(Math.log2(ints / BUCKET_INTS));
+    const neededBuckets = Math.max(CLEAR_STEP_INTS / BUCKET_INTS, (maxRows * SLOTS_PER_ROW) / BUCKET_SLOTS / 2);
+    const buckets = 2 ** Math.min(Math.floor(Math.log2(ints / BUCKET_INTS)), Math.ceil(Math.log2(neededBuckets)));
     this.#bucketMask = buckets - 1;
     const length = buckets * BUCKET_INTS;
     this.#halves = [new Int32Array(first.nodes, 0, length), new Int32Array(second.nodes, 0, length)];

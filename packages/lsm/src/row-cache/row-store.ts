@@ -88,12 +88,12 @@ export class RowStore {
    * Uses at most `maxBytes` of each arena. An arena can be larger than the memtable limit if its last write group made
    * it grow.
    */
-  constructor(cache: BlockCache, borrowed: readonly [MemtableMemory, MemtableMemory], maxBytes: number) {
+  constructor(cache: BlockCache, borrowed: readonly [MemtableMemory, MemtableMemory], maxBytes: number, maxRows: number = Infinity) {
     this.#cache = cache;
     this.#arenas = borrowed.map(({ arena }) => ({ memory: arena, at: 0, end: Math.min(arena.byteLength, maxBytes) }));
     this.#trialBytes = (2 * maxBytes) / TRIAL_DIVISOR;
     this.#borrowedPageBytes = Math.min(MAX_PAGE_BYTES, Math.max(PAGE_BYTES, Math.floor(maxBytes / PAGES_PER_ARENA)));
-    this.#index = new RowIndex(borrowed);
+    this.#index = new RowIndex(borrowed, maxRows);
   }
 
   /** The bytes of borrowed memory that have been touched. */

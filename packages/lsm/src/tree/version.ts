@@ -53,6 +53,8 @@ export class Version {
   readonly level0Runs: number;
   /** The total size of all tables. */
   readonly byteLength: number;
+  /** The number of entries in all tables. */
+  readonly entries: number;
   /**
    * The cheapest read compaction, or undefined if there is at most one run. It is precomputed because reads check it.
    */
@@ -75,14 +77,17 @@ export class Version {
     this.readCompaction = this.#planReadCompaction();
     this.#onUnreferenced = onUnreferenced;
     let bytes = 0;
+    let entries = 0;
     // Avoid the `tables()` generator: this loop covers thousands of tables on every flush and compaction.
     for (const { tables } of this.runs) {
       for (const table of tables) {
         table.refCount++;
         bytes += table.byteLength;
+        entries += table.properties.entries;
       }
     }
     this.byteLength = bytes;
+    this.entries = entries;
   }
 
   *tables(): Generator<Table> {

@@ -129,3 +129,17 @@ test('entries survive when the ring grows, even if one ends at its last word', (
     assert.ok(count > 7500, `${count} of 10,000 keys of ${length} bytes`);
   }
 });
+
+test('a cache that has shrunk holds no old entry, and grows again', () => {
+  const cache = new KeyMetadataCache(1 << 16, 1 << 12);
+  const keys = Array.from({ length: 500 }, (_, i) => Uint8Array.of(i >>> 8, i & 0xff));
+  for (const version of [1, 2]) {
+    const metadata = { createRevision: 2, modRevision: 1 + version, version, lease: 0n, valueBytes: 5 };
+    for (const key of keys) cache.add(key, 0, key.length, headOf(metadata));
+    assert.ok(cache.byteLength > 1 << 12);
+    assert.deepEqual(lookup(cache, keys.at(-1) as Uint8Array), metadata);
+    cache.shrink();
+    assert.equal(cache.byteLength, 1 << 12);
+    for (const key of keys) assert.equal(lookup(cache, key), undefined);
+  }
+});

@@ -46,6 +46,7 @@ export const NOT_CACHED = -1;
 
 export class KeyMetadataCache {
   readonly #maxBytes: number;
+  readonly #initialBytes: number;
   #words = 0;
   #numbers = new Float64Array(0);
   #leases = new BigInt64Array(0);
@@ -64,12 +65,18 @@ export class KeyMetadataCache {
       'ring sizes must be within the supported range',
     );
     this.#maxBytes = maxBytes;
+    this.#initialBytes = initialBytes;
     this.#reset(initialBytes);
   }
 
   /** The current size of the ring. */
   get byteLength(): number {
     return this.#bytes.length;
+  }
+
+  /** Evicts all entries and returns to the initial size. Like `add`, it invalidates the offsets from `find`. */
+  shrink(): void {
+    if (this.byteLength > this.#initialBytes) this.#reset(this.#initialBytes);
   }
 
   /** Allocates an empty ring of the given size and its hash table. */

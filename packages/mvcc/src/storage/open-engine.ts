@@ -1,5 +1,14 @@
 // Opens the storage engine for a store.
-import { type Codec, type Engine, type EngineOptions, type ExternalLog, type Keyspace, type MemoryUse, openEngine } from '@distrokv/lsm';
+import {
+  type Codec,
+  type Engine,
+  type EngineOptions,
+  type ExternalLog,
+  type Keyspace,
+  type MemberOptions,
+  type MemoryUse,
+  openEngine,
+} from '@distrokv/lsm';
 import { LEVEL, readLevel } from '../feature-levels.ts';
 import { storeKeyspaces } from './keyspaces.ts';
 
@@ -10,7 +19,7 @@ const SEPARATE_VALUE_BYTES = 1024;
  */
 const CODECS: readonly Codec[] = ['none', 'none', 'none', 'none', 'none', 'none', 'lz4'];
 
-export interface StoreEngineOptions extends Omit<EngineOptions, 'keyspaces' | 'wal' | 'codecs'>, MemoryUse, ExternalLog {
+export interface StoreEngineOptions extends Omit<EngineOptions, 'keyspaces' | 'wal' | 'codecs'>, MemoryUse, ExternalLog, MemberOptions {
   /** The size from which values are separated once the feature level allows it. */
   readonly separateValueBytes?: number | undefined;
 }
