@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { EMPTY, type Random, compareBytes, fromUtf8, utf8 } from '@distrokv/base';
 import { hashKey } from '../keys/bloom.ts';
 import { NEWEST } from '../keys/cursor.ts';
+import { Arena } from './memtable-arena.ts';
 import { MemtableCursor } from './memtable-cursor.ts';
 import { MemtableView } from './memtable-view.ts';
 import { Memtable } from './memtable.ts';
@@ -219,4 +220,16 @@ test('an unpublished entry is invisible, and the entry that it replaces stays vi
   assert.equal(memtable.version(memtable.find(key, 2, NEWEST)), 2);
   cursor.seek(key, NEWEST);
   assert.deepEqual([cursor.version, collect(cursor, 'next').length], [1, 1]);
+});
+
+test('keys whose abbreviations tie are found by a binary search', (t) => {
+  const memtable = new Memtable(1 << 20);
+  const put = (key: string): void => insert(memtable, { key: utf8(key), version: 1, value: '' });
+  // The nodes in which the folder meets these keys have no common prefix to skip.
+  put('a');
+  put('z');
+  const compareKey = t.mock.method(Arena.prototype, 'compareKey');
+  for (let i = 1000; i < 1500; i++) put(`long-folder/${i}`);
+  const perKey = compareKey.mock.callCount() / 500;
+  assert.ok(perKey > 1 && perKey < 14, `${perKey} comparisons for each key`);
 });
