@@ -3,6 +3,8 @@
 // Records are committed in groups, on the condition that none has changed since it was read. A group that fails is split, down
 // to single records, which queue and retry like any other write. So a busy record delays only itself.
 //
+// Each record has a compare of its own, because one over the group's range would not notice that a record has been deleted.
+//
 // A rewrite commits its groups in key order, each together with the new position. So no record is rewritten twice, even if
 // migrators crash or run at the same time.
 import { equalBytes, messageOf, quote } from '@distrokv/base';
@@ -18,7 +20,9 @@ import type { Position } from './position.ts';
 import type { Table, View } from './table.ts';
 
 /** Concurrent groups share a disk sync. */
-const CONCURRENT_GROUPS = 8;
+const CONCURRENT_GROUPS = 16;
+/** From this size on, a group uses the Keys service, which evaluates each compare only once and sends no response for each put. */
+const BULK_GROUP_RECORDS = 16;
 
 /** Another process has changed the definition, or the position of a rewrite. The caller must read them again. */
 export class Superseded extends Error {}
@@ -127,7 +131,8 @@ export class Backfill<V, K> {
             [move.condition, ...conditions],
             [...writes, move.write],
           ];
-    const outcome = await commit(this.#table.session, allConditions, allWrites, call, true).catch(throwCountingEntries);
+    const isBulk = changes.length >= BULK_GROUP_RECORDS ? 'always' : true;
+    const outcome = await commit(this.#table.session, allConditions, allWrites, call, isBulk).catch(throwCountingEntries);
     if (outcome.error) {
       if (outcome.condition === this.#view.condition || (move !== undefined && outcome.condition === move.condition))
         throw new Superseded();

@@ -2,7 +2,7 @@
 import { concatBytes, crc32Pure, is, messageOf, prefixEnd, utf8, writeTuple } from '@distrokv/base';
 import { type TuplePart, afterTuples } from '../codecs/tuple.ts';
 import { isTime, timeMsOf } from '../date.ts';
-import { type Range, narrow, prefixRange } from '../key-range.ts';
+import { type Range, mapKeyOf, narrow, prefixRange } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import { synchronous } from '../promises.ts';
 import type { Bounds } from '../space.ts';
@@ -58,9 +58,11 @@ export class DeclaredIndex<V> {
     return crc32Pure(utf8(String(this.#definition.key ?? this.#definition.keys)));
   }
 
-  /** Returns the entries of a record, whose key without the prefix is `id`. Throws a TypeError if they cannot be computed. */
+  /** Returns the distinct entries of a record, whose key without the prefix is `id`. Throws a TypeError if they cannot be computed. */
   entriesOf(value: V, id: Uint8Array): Uint8Array[] {
-    return this.#tuplesOf(value).map((tuple) => this.#join(tuple, this.isUnique ? undefined : id));
+    const entries = this.#tuplesOf(value).map((tuple) => this.#join(tuple, this.isUnique ? undefined : id));
+    // A function `keys` may return a key twice.
+    return entries.length < 2 ? entries : [...new Map(entries.map((entry) => [mapKeyOf(entry), entry])).values()];
   }
 
   /** Returns whether `entriesOf` would include `entry`, which must start with the prefix. Every read asks this for each row. */

@@ -1,4 +1,7 @@
 // Deletes the entries of the indexes that a definition lists as `dropping`. It needs none of their functions.
+//
+// An index is deleted in pages rather than as one range. A watcher gets a revision in one response, and the store writes a
+// tombstone for each key in any case, so one range would save little and make both the response and the work unbounded.
 import type { Call } from '../call.ts';
 import { prefixRange, successor } from '../key-range.ts';
 import type { Write } from '../spaces/commit.ts';

@@ -9,7 +9,7 @@ import { type Stored, readKeys } from '../spaces/reads.ts';
 import { unindexable } from './backfill.ts';
 import { readEnds } from './ends.ts';
 import { entriesOrNone, rewrittenOrSame } from './mismatches.ts';
-import { type Entry, duplicateOf, entriesOf } from './plan.ts';
+import { type Entries, duplicateOf, entriesOf, hasEntry } from './plan.ts';
 import type { Progress } from './progress.ts';
 import type { Table, View } from './table.ts';
 
@@ -28,9 +28,9 @@ export async function* faultsOf<V, K>(
   const { session, indexes } = table;
   const changing = indexes.filter((index) => rewrites || !view.complete.includes(index));
   if (changing.length === 0 && !rewrites) return;
-  const entriesOrError = (old: Stored): Map<string, Entry<V>> | KvError => {
+  const entriesOrError = (old: Stored): Entries<V> | KvError => {
     let value = old.value;
-    let entries: Map<string, Entry<V>>;
+    let entries: Entries<V>;
     try {
       if (rewrites) value = table.rewritten(old);
       entries = entriesOf(table, indexes, { key: old.key, old, write: undefined }, table.decodeValue({ ...old, value }));
@@ -41,9 +41,9 @@ export async function* faultsOf<V, K>(
     if (!equalBytes(value, old.value)) table.checkIdempotent(old.key, value);
     return entries;
   };
-  const has = (record: Stored | undefined, name: string): boolean => {
+  const has = (record: Stored | undefined, key: Uint8Array): boolean => {
     const entries = record && entriesOrError(record);
-    return entries instanceof Map && entries.has(name);
+    return entries !== undefined && !(entries instanceof KvError) && hasEntry(entries, key);
   };
   /** The ID of the first record with each entry, both as `mapKeyOf` returns them. */
   const owners = new Map<string, string>();
@@ -56,14 +56,15 @@ export async function* faultsOf<V, K>(
         yield entries;
         continue;
       }
-      for (const [name, entry] of entries) {
+      for (const entry of entries) {
         if (!entry.index.isUnique || !changing.includes(entry.index)) continue;
+        const name = mapKeyOf(entry.key);
         const owner = owners.get(name);
         const ownerKey = owner === undefined ? undefined : table.keyOf(Buffer.from(owner, 'latin1'));
         // The two were read at different revisions, and one may have passed the key to the other.
         const [first, second] = ownerKey === undefined ? [] : await readKeys(session, [ownerKey, record.key], 0, call);
-        if (ownerKey === undefined || !has(first, name)) owners.set(name, mapKeyOf(entry.id));
-        else if (has(second, name)) yield duplicateOf(entry, ownerKey);
+        if (ownerKey === undefined || !has(first, entry.key)) owners.set(name, mapKeyOf(entry.id));
+        else if (has(second, entry.key)) yield duplicateOf(entry, ownerKey);
       }
     }
     advance(pairs.length);
@@ -80,7 +81,7 @@ export async function checkDeterministic<V, K>(table: Table<V, K>, view: View<V>
   const first = records.map((record) => entriesOrNone(table, building, record));
   await session.keepProcessAlive(() => session.sleep(TICK_MS, call.signal));
   for (const [i, record] of records.entries()) {
-    const [, entry] = [...entriesOrNone(table, building, record)].find(([name]) => first[i]?.has(name) === false) ?? [];
+    const entry = entriesOrNone(table, building, record).find(({ key }) => !hasEntry(first[i] ?? [], key));
     if (entry === undefined) continue;
     throw new TypeError(
       `migrate: the index ${entry.index.name} gives ${quote(record.key)} another key each time; make its function depend only on ` +

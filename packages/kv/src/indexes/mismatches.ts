@@ -10,14 +10,14 @@ import { equalBytes, quote } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, type mvccpb } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { KvError, orRolledBack } from '../errors.ts';
-import { type Range, mapKeyOf, narrow, prefixRange, successor } from '../key-range.ts';
+import { type Range, narrow, prefixRange, successor } from '../key-range.ts';
 import { scanRange } from '../spaces/listing.ts';
-import { type Stored, readExpiries, readKeys, readLatest } from '../spaces/reads.ts';
+import { type Stored, readAt, readExpiries, readKeys, readLatest } from '../spaces/reads.ts';
 import { Superseded, unindexable } from './backfill.ts';
 import type { DeclaredIndex } from './declared-index.ts';
 import { readEnds } from './ends.ts';
 import { IndexError } from './index-error.ts';
-import { type Entry, entriesOf } from './plan.ts';
+import { type Entries, entriesOf, hasEntry } from './plan.ts';
 import { type Advance, type Progress, countKeys } from './progress.ts';
 import type { Table, View } from './table.ts';
 
@@ -161,17 +161,17 @@ export class Mismatches<V, K> {
   /** Reads their entries at the revision `at`, or the latest ones for 0, and adds those that name their records to `found`. */
   async #compareRecords(records: readonly Stored[], at = 0, found?: Map<DeclaredIndex<V>, number>): Promise<Batch<V>> {
     const errors: KvError[] = [];
-    const wanted = records.flatMap((record) =>
-      Array.from(this.#wantedBy(record, errors).values(), ({ index, key }) => ({ index, entryKey: key, recordKey: record.key, record })),
-    );
+    const wanted: (Suspect<V> & { readonly record: Stored })[] = [];
+    for (const record of records)
+      for (const { index, key } of this.#wantedBy(record, errors)) wanted.push({ index, entryKey: key, recordKey: record.key, record });
     const entryKeys = wanted.map(({ entryKey }) => entryKey);
-    const entries = await (at === 0 ? this.#readLatest(entryKeys) : readKeys(this.#table.session, entryKeys, at, this.#call));
+    const entries = await (at === 0 ? this.#readLatest(entryKeys) : readAt(this.#table.session, entryKeys, at, this.#call));
     const kinds = wanted.map(({ record }, i) => this.#lackOf(record, entries[i]));
     for (const [i, { index }] of wanted.entries()) if (kinds[i] !== 'missing') found?.set(index, (found.get(index) ?? 0) + 1);
     const mismatches = await this.#confirmed(
       wanted.filter((_, i) => kinds[i] !== undefined),
       (suspect, entry, record) => {
-        const kind = record && this.#wantedBy(record, []).has(mapKeyOf(suspect.entryKey)) ? this.#lackOf(record, entry) : undefined;
+        const kind = record && hasEntry(this.#wantedBy(record, []), suspect.entryKey) ? this.#lackOf(record, entry) : undefined;
         return record && kind && { ...suspect, kind, record };
       },
     );
@@ -190,16 +190,16 @@ export class Mismatches<V, K> {
   }
 
   #lackOf(record: Stored, entry: Stored | undefined): 'missing' | 'expiry' | undefined {
-    if (entry === undefined || !equalBytes(entry.value, this.#table.idOf(record.key))) return 'missing';
+    if (entry === undefined || !this.#table.isIdOf(entry.value, record.key)) return 'missing';
     return entry.lease === record.lease ? undefined : 'expiry';
   }
 
-  #wantedBy(record: Stored, errors: KvError[]): Map<string, Entry<V>> {
+  #wantedBy(record: Stored, errors: KvError[]): Entries<V> {
     const [table, { complete }] = [this.#table, this.#view];
     const entries = entriesOrNone(table, complete, record, errors);
     if (!this.#rewrites) return entries;
     const later = entriesOrNone(table, complete, rewrittenOrSame(table, record));
-    return new Map([...entries].filter(([name]) => later.has(name)));
+    return entries.filter(({ key }) => hasEntry(later, key));
   }
 
   /** `judge` also gets the revision at which this store first had a definition. */
@@ -230,12 +230,12 @@ export function entriesOrNone<V, K>(
   indexes: readonly DeclaredIndex<V>[],
   record: Stored,
   errors?: KvError[],
-): Map<string, Entry<V>> {
+): Entries<V> {
   try {
     return entriesOf(table, indexes, { key: record.key, old: record, write: undefined }, table.decodeValue(record));
   } catch (error) {
     errors?.push(error instanceof KvError ? error : unindexable(record.key, error));
-    return new Map();
+    return [];
   }
 }
 

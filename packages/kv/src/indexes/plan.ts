@@ -44,14 +44,18 @@ export interface Entry<V> {
   readonly id: Uint8Array;
 }
 
-/** By `mapKeyOf` of the entry. */
-type Entries<V> = Map<string, Entry<V>>;
+/** The entries of one record. They are so few that searching them costs less than building a map. */
+export type Entries<V> = readonly Entry<V>[];
+
+export function hasEntry<V>(entries: Entries<V>, key: Uint8Array): boolean {
+  return entries.some((entry) => equalBytes(entry.key, key));
+}
 
 /** A change of a record whose old entries in some indexes this process cannot compute. */
 interface Unindexable<V> {
   readonly change: RecordChange;
   readonly indexes: readonly DeclaredIndex<V>[];
-  readonly after: Entries<V> | undefined;
+  readonly after: Entries<V>;
 }
 
 /** Marks the changes of a backfill, which has applied the rewrite itself. */
@@ -84,17 +88,21 @@ export async function planChanges<V, K>(
     conditions.push(unchanged(key, old?.modRevision ?? 0));
     if (write !== undefined) writes.push(write);
     const failed: DeclaredIndex<V>[] = [];
-    const before = write === undefined ? undefined : oldEntries(table, view.kept, change, failed);
+    const replaced = write === undefined ? undefined : oldEntries(table, view.kept, change, failed);
     const value = write === undefined ? old : 'value' in write ? { ...write, modRevision: 0 } : undefined;
     const after =
       fill?.isPartial === true
         ? oldEntries(table, view.kept, change)
-        : value && entriesOf(table, view.kept, change, table.decodeValue(value));
+        : value === undefined
+          ? []
+          : entriesOf(table, view.kept, change, table.decodeValue(value));
+    // A record that is left as it is loses no entry, and gains only those of `fill`.
+    const before = replaced ?? after;
     if (fill === undefined && view.invalid.length > 0) checkClaimable(table, view, before, after);
     const movesAll = changesExpiry(change);
-    for (const [name, entry] of after ?? [])
-      if (movesAll || fill?.indexes.includes(entry.index) === true || before?.has(name) === false) added.push(entry);
-    for (const [name, entry] of before ?? []) if (after?.has(name) !== true) removed.push(entry);
+    for (const entry of after)
+      if (movesAll || fill?.indexes.includes(entry.index) === true || !hasEntry(before, entry.key)) added.push(entry);
+    for (const entry of before) if (!hasEntry(after, entry.key)) removed.push(entry);
     if (fill === undefined && failed.length > 0) unindexable.push({ change, indexes: failed, after });
   }
   if (unindexable.length > 0) removed.push(...(await searchEntries(table, view, unindexable, call)));
@@ -110,9 +118,9 @@ export async function planChanges<V, K>(
 }
 
 /** A unique index that is invalid cannot tell whether a key is free. */
-function checkClaimable<V, K>(table: Table<V, K>, view: View<V>, before: Entries<V> | undefined, after: Entries<V> | undefined): void {
-  for (const [name, { index }] of after ?? [])
-    if (index.isUnique && view.invalid.includes(index) && before?.has(name) === false) throw table.invalidError(index);
+function checkClaimable<V, K>(table: Table<V, K>, view: View<V>, before: Entries<V>, after: Entries<V>): void {
+  for (const { index, key } of after)
+    if (index.isUnique && view.invalid.includes(index) && !hasEntry(before, key)) throw table.invalidError(index);
 }
 
 /** A writer could otherwise copy a value of the old shape to a key that the backfill has passed. */
@@ -126,11 +134,11 @@ function inNewShape<V, K>(table: Table<V, K>, change: RecordChange): RecordChang
 
 /** Throws a TypeError if a function of an index fails, and KvError `too-large` if there are too many entries. */
 export function entriesOf<V, K>(table: Table<V, K>, indexes: readonly DeclaredIndex<V>[], change: RecordChange, value: V): Entries<V> {
-  const entries: Entries<V> = new Map();
+  const entries: Entry<V>[] = [];
   const id = table.idOf(change.key);
-  for (const index of indexes) for (const key of index.entriesOf(value, id)) entries.set(mapKeyOf(key), { index, key, change, id });
-  if (entries.size <= MAX_ENTRIES) return entries;
-  const message = `${quote(change.key)} needs ${entries.size} index entries, and a record can have ${MAX_ENTRIES}; index fewer keys, or split the record`;
+  for (const index of indexes) for (const key of index.entriesOf(value, id)) entries.push({ index, key, change, id });
+  if (entries.length <= MAX_ENTRIES) return entries;
+  const message = `${quote(change.key)} needs ${entries.length} index entries, and a record can have ${MAX_ENTRIES}; index fewer keys, or split the record`;
   throw new KvError('too-large', message, { reason: 'operation-count', key: change.key });
 }
 
@@ -149,14 +157,14 @@ function oldEntries<V, K>(
       return undefined;
     }
   };
-  if (old === undefined) return new Map();
+  if (old === undefined) return [];
   // If a new index fails on the value, the others still have their entries.
-  const alone = (index: DeclaredIndex<V>): [string, Entry<V>][] => {
+  const alone = (index: DeclaredIndex<V>): Entries<V> => {
     const entries = attempt([index]);
     if (entries === undefined) failed?.push(index);
-    return [...(entries ?? [])];
+    return entries ?? [];
   };
-  return attempt(indexes) ?? new Map(indexes.flatMap(alone).slice(0, MAX_ENTRIES));
+  return attempt(indexes) ?? indexes.flatMap(alone).slice(0, MAX_ENTRIES);
 }
 
 /**
@@ -172,7 +180,7 @@ async function searchEntries<V, K>(table: Table<V, K>, view: View<V>, records: r
     for await (const { pairs } of scanRange(table.session, prefixRange(index.prefix), { signal: call.signal }, { isLatest: true }))
       for (const { key, value: id } of pairs) {
         const record = byId.get(mapKeyOf(id));
-        if (record !== undefined && record.after?.has(mapKeyOf(key)) !== true) found.push({ index, key, change: record.change, id });
+        if (record !== undefined && !hasEntry(record.after, key)) found.push({ index, key, change: record.change, id });
       }
   }
   return found;

@@ -85,7 +85,6 @@ function bufferedRows<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, range: 
   if ('deleteRange' in write) return [];
   const record = { key, value: write.value, modRevision: 0 };
   const value = table.decodeValue(record);
-  // The function of the index may return a key twice.
-  const entries = new Map(index.entriesOf(value, table.idOf(key)).map((entry) => [mapKeyOf(entry), entry]));
-  return [...entries.values()].filter((entry) => isWithin(range, entry)).map((entry) => ({ entry, record, value, isBuffered: true }));
+  const entries = index.entriesOf(value, table.idOf(key));
+  return entries.filter((entry) => isWithin(range, entry)).map((entry) => ({ entry, record, value, isBuffered: true }));
 }

@@ -1,5 +1,5 @@
 // The namespace of an indexed space. It adds this process's definition, and the stored one as it was last seen.
-import { concatBytes, equalBytes, fromUtf8, quote, utf8 } from '@distrokv/base';
+import { concatBytes, equalBytes, equalRanges, fromUtf8, quote, utf8 } from '@distrokv/base';
 import { MAX_INDEXED_PREFIX, isGuardable } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { singleKeyRange } from '../key-range.ts';
@@ -104,6 +104,10 @@ export class Table<V, K> extends Namespace<V, K> {
   /** Converts between the full key of a record and its ID, which is the key without the prefix and the value of an entry. */
   idOf(key: Uint8Array): Uint8Array {
     return key.slice(this.prefix.length);
+  }
+
+  isIdOf(id: Uint8Array, key: Uint8Array): boolean {
+    return equalRanges(id, 0, id.length, key, this.prefix.length, key.length);
   }
 
   keyOf(id: Uint8Array): Uint8Array {

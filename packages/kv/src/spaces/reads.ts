@@ -122,26 +122,32 @@ export async function readChunks(
 export type Stored = Pick<mvccpb.KeyValue, 'key' | 'value' | 'modRevision' | 'lease'>;
 
 /** Reads the current state of keys, from memory if possible. They need not come from one revision, so a write must compare them. */
-export async function readLatest(session: Session, keys: readonly Uint8Array[], call: Call): Promise<(Stored | undefined)[]> {
+export function readLatest(session: Session, keys: readonly Uint8Array[], call: Call): Promise<(Stored | undefined)[]> {
+  return readAt(session, keys, 0, call);
+}
+
+/** Reads keys at the revision `at`, or like `readLatest` for 0. A key that is in memory and has not changed since needs no request. */
+export async function readAt(session: Session, keys: readonly Uint8Array[], at: number, call: Call): Promise<(Stored | undefined)[]> {
   const pairs: (Stored | undefined)[] = [];
   const unread: number[] = [];
   for (const key of keys) {
     const found = session.peekAccepted(key, call.signal);
-    if (typeof found === 'object' && found.lease !== undefined)
+    if (typeof found === 'object' && found.lease !== undefined && (at === 0 || found.modRevision <= at))
       pairs.push({ key, value: copyOut(found.bytes, found.start, found.end), modRevision: found.modRevision, lease: found.lease });
     else {
-      if (found !== 'absent') unread.push(pairs.length);
+      // A key that is absent now may have been deleted after `at`.
+      if (found !== 'absent' || at !== 0) unread.push(pairs.length);
       pairs.push(undefined);
     }
   }
   if (unread.length === 0) return pairs;
   const fetched = await readKeys(
     session,
-    unread.map((at) => keys[at] as Uint8Array),
-    0,
+    unread.map((position) => keys[position] as Uint8Array),
+    at,
     call,
   );
-  for (const [i, at] of unread.entries()) pairs[at] = fetched[i];
+  for (const [i, position] of unread.entries()) pairs[position] = fetched[i];
   return pairs;
 }
 
