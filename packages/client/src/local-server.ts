@@ -2,7 +2,7 @@
 // is. Unlike a cluster, it has no other endpoint to fail over to, so calls wait for the successor instead.
 import type { Env, Socket } from '@distrokv/env';
 import { type Channel, GrpcError, createChannel } from '@distrokv/grpc';
-import type { Method } from '@distrokv/proto';
+import { type Method, etcdserverpb as pb } from '@distrokv/proto';
 
 export interface LocalServer {
   /**
@@ -10,6 +10,12 @@ export interface LocalServer {
    * with an error whose `reason` is `stopped`.
    */
   connect(): Promise<Socket>;
+  /**
+   * A channel to the server if it is running in this process now.
+   *
+   * @internal
+   */
+  readonly ownChannel?: Channel | undefined;
   /** Whether the last `connect` rejected. Calls then fail instead of waiting. */
   readonly hasFailed: boolean;
   /** Returns the reason if a call must not be sent, which the caller then gets as a refusal. A stream has no request yet. */
@@ -29,7 +35,30 @@ export function channelToLocalServer(env: Env, server: LocalServer): Channel {
     maxReconnectMs: RETRY_MS,
     http2: { keepaliveMs: Infinity },
   });
+  if ('ownChannel' in server) channel.unary = readingInProcess(env, channel, server);
   return Object.assign(channel, { doubt() {} }, server.refusalOf && screened(channel, server.refusalOf));
+}
+
+/**
+ * A page of keys from a server in this process needs no socket and no encoding. Writes would gain little, and stay on the one
+ * connection that keeps their order.
+ */
+function readingInProcess(env: Env, channel: Channel, server: LocalServer): Channel['unary'] {
+  const overSocket = channel.unary.bind(channel);
+  const read: Channel['unary'] = async (method, request, options) => {
+    // A loop of reads must let the event loop turn, or this process would never notice that it has to hand the store over.
+    await env.timers.yield();
+    const own = server.ownChannel;
+    try {
+      if (own !== undefined) return await own.unary(method, request, options);
+    } catch (error) {
+      // If the server has stopped meanwhile, the socket leads to its successor.
+      if (server.ownChannel === own && !(error instanceof GrpcError && error.code === 'unavailable')) throw error;
+    }
+    return await overSocket(method, request, options);
+  };
+  return (method, request, options) =>
+    (method.path === pb.KV.methods.range.path && server.ownChannel !== undefined ? read : overSocket)(method, request, options);
 }
 
 function screened(channel: Channel, refusalOf: NonNullable<LocalServer['refusalOf']>): Pick<Channel, 'stream' | 'unary'> {

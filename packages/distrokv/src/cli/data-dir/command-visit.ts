@@ -60,6 +60,10 @@ export class CommandVisit implements LocalServer {
     });
   }
 
+  get ownChannel(): LocalServer['ownChannel'] {
+    return this.#visit.ownChannel;
+  }
+
   get hasFailed(): boolean {
     return this.#visit.hasFailed;
   }

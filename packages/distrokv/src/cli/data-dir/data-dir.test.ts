@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import type { Store } from '@distrokv/kv';
+import { OwnChannel } from '@distrokv/server';
 import type { Command } from 'commander';
 import { open } from '../../open.ts';
 import { FakeHost, type FakeHostOptions } from '../../test-support/fake-host.ts';
@@ -171,4 +173,27 @@ test('a watch outlives the application, and hands the store back when it starts 
   assert.equal(await watching, 0, host.err);
   assert.equal(host.out, ['1', 'alone', 'again'].map((value) => `PUT\na\n${value}\n`).join(''));
   await (await open(path)).close();
+});
+
+test('an export reads a closed store without a socket, and goes on when an application takes the store over', async (t) => {
+  const path = join(directory, 'export');
+  const pairs = Array.from({ length: 1500 }, (_, i): [string, string] => [String(1000 + i), 'old']);
+  {
+    await using kv = await open(path);
+    await kv.setMany(pairs);
+  }
+  const calls = t.mock.method(OwnChannel.prototype, 'unary');
+  const host = new FakeHost();
+  let application: Store | undefined;
+  t.after(() => application?.close());
+  t.mock.method(host.stdout, 'drain', async () => {
+    if (application !== undefined) return;
+    assert.ok(calls.mock.calls.some(({ arguments: [method] }) => method.path.endsWith('/Range')));
+    application = await open(path, { shared: true });
+    // The command's member would refuse this write, because it only reads.
+    await application.set('2499', 'new');
+  });
+  assert.equal(await runCommandLine(['export', '--data-dir', path], host), 0, host.err);
+  assert.equal(host.out, pairs.map(([key, value]) => `${JSON.stringify({ key, value })}\n`).join(''));
+  assert.equal(await application?.get('2499'), 'new');
 });

@@ -41,7 +41,7 @@ async function withFormatAndStore(host: Host, globals: Globals, work: (kv: Store
 }
 
 export async function withStore(globals: Globals, work: (kv: Store) => Promise<void>): Promise<void> {
-  await using client = createClient(await readConnection(globals));
+  await using client = createClient({ ...(await readConnection(globals)), sharesBuffers: true });
   try {
     await using kv = await connect(client);
     await work(kv);

@@ -69,6 +69,10 @@ export class StoreVisit implements LocalServer {
     return connecting;
   }
 
+  get ownChannel(): LocalServer['ownChannel'] {
+    return this.#election.owner?.channel;
+  }
+
   get hasFailed(): boolean {
     return this.#election.hasFailed;
   }
