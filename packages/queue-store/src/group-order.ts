@@ -2,10 +2,11 @@
 //
 // The jobs of a group run in the order of their create revisions, and then in that of their keys. A copy has other revisions,
 // so it must create the jobs in the order of the source, and may give two of them one revision only if their keys ascend.
-import { compareBytes, fromUtf8 } from '@distrokv/base';
+import { ByteSearch, compareBytes, fromUtf8, utf8 } from '@distrokv/base';
 import { type GroupPlace, QueueKeys, REQUEUED_TURN } from './queue-keys.ts';
 
 const JOBS_FOLDER = '/todo/';
+const jobsFolder = new ByteSearch(utf8(JOBS_FOLDER));
 
 export interface GroupedJob {
   readonly queue: string;
@@ -15,6 +16,8 @@ export interface GroupedJob {
 
 /** Returns undefined unless this is the `todo/` key of a job of a group, in any queue. */
 export function readGroupedJob(key: Uint8Array): GroupedJob | undefined {
+  // A copy asks this of every key, and most need not be decoded.
+  if (!jobsFolder.occursIn(key)) return undefined;
   const text = fromUtf8(key);
   for (let at = text.indexOf(JOBS_FOLDER); at >= 0; at = text.indexOf(JOBS_FOLDER, at + 1)) {
     const queue = text.slice(0, at);

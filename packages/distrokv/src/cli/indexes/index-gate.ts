@@ -153,6 +153,7 @@ export class IndexGate {
   }
 
   async #writeRecords<R, O extends pb.TxnResponse>(write: Write<R, O>): Promise<R> {
+    if (this.#leavesToServer === true && this.#options.copiesIndexes === undefined) return write.sendAsItIs();
     const names = possibleNames(write);
     if (names.length === 0) return write.sendAsItIs();
     if ((this.#leavesToServer ??= await hasKeysService(this.#plain))) {

@@ -176,3 +176,15 @@ test('import decodes a value that is marked as base64', async () => {
   assert.deepEqual(warnings, []);
   await assert.rejects(read('{"key":"a","value":"<p>","base64":true}'), /base64 is true, but value is not valid base64/);
 });
+
+test('import decodes text that changes between ASCII and other characters at the ends of chunks', async () => {
+  const chunk = 256 << 10;
+  const start = 'key,value\na,';
+  const filler = 'x'.repeat(2 * chunk - start.length - 1);
+  for (const rest of ['é', 'xé', 'x\uFEFF']) {
+    const value = `${filler}${rest}${'y'.repeat(2 * chunk)}`;
+    assert.ok((await read(start + value))[0]?.[1] === value, rest);
+  }
+  const cutOff = Buffer.concat([Buffer.from(start + filler), Buffer.of(0xc3), Buffer.alloc(chunk, 'y'), Buffer.of(0xa9)]);
+  await assert.rejects(read(cutOff), /not valid utf-8/);
+});

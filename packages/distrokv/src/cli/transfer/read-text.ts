@@ -1,4 +1,5 @@
 // Reads a file as text, in the encoding that editors, spreadsheets or PowerShell saved it in.
+import { isAscii } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { TextDecoder } from 'node:util';
@@ -20,7 +21,12 @@ const OTHER_FORMATS: readonly (readonly [magic: string, advice: string])[] = [
 export async function* readText(path: string, encoding: string, onRead: (bytes: number) => void): AsyncGenerator<string> {
   const decoder = new TextDecoder(encoding, { fatal: true });
   let [line, bytes] = [1, 0];
+  /** Whether the decoder has seen the start, where a byte order mark may be, and holds no part of a character. */
+  let isBetweenCharacters = false;
   const decode = (chunk?: Buffer): string => {
+    // A streaming decoder returns strings of two bytes per character, which slows everything that follows.
+    if (isBetweenCharacters && chunk !== undefined && isAscii(chunk)) return chunk.toString('latin1');
+    isBetweenCharacters = decoder.encoding === 'utf-8' && chunk !== undefined && isAscii(chunk.subarray(-1));
     try {
       return decoder.decode(chunk, { stream: chunk !== undefined });
     } catch {

@@ -78,16 +78,18 @@ export class RowWriter {
     this.#space = space;
   }
 
-  async add(row: Row): Promise<void> {
+  /** Returns a promise only if the row must wait for a batch to be written. The caller must await it before adding another. */
+  add(row: Row): Promise<void> | undefined {
     const { key, value, ttl } = row;
     if (hasExpired(row)) return void this.expired++;
     const name = nameInDefinitionKey(key);
     if (name !== undefined) return void this.#definitions.set(hex(name), { ...row, name });
     const isFull = this.#batch.length >= this.#batchRows || this.#batchBytes + sizeOf(row) > BATCH_BYTES;
-    if (isFull || this.#groups.wouldOvertake(key)) await this.#flush();
+    if (this.#batch.length > 0 && (isFull || this.#groups.wouldOvertake(key))) return this.#flush().then(() => this.add(row));
     this.#groups.add(key);
     this.#batch.push([key, value, { ttl }]);
     this.#batchBytes += sizeOf(row);
+    return undefined;
   }
 
   async finish(): Promise<void> {
