@@ -69,7 +69,7 @@ export { verifyRaftLog } from './data-dir/verify-log.ts';
 export { type Loss, describeLoss } from './data-dir/losses.ts';
 export type { RepairPosition } from './data-dir/rebuild.ts';
 export { type Repair, type RepairPlan, prepareRepair } from './operations/recovery/offline-repair.ts';
-export { baseBackupSize } from './operations/backup/base-backup.ts';
+export { baseBackupSize } from './operations/backup/base-link.ts';
 export { describeRevision } from './operations/backup/catalog.ts';
 export { type RestorePlan, planRestore } from './operations/backup/restore-plan.ts';
 export {

@@ -4,7 +4,8 @@
 //    meanwhile, so a download that fails stops nobody.
 // 2. It claims the target, which fences that process (`operations/backup/run-claims.ts`).
 // 3. It replays what has been written since the download, and installs the store.
-// 4. The member uploads a base backup to the timeline of its run, and only then serves (`operations/backup/run.ts`).
+// 4. The member begins a base backup in the timeline of its run (`operations/backup/run.ts`). It serves as soon as that can be
+//    restored, which usually takes only a link to the state of step 3 (`operations/backup/base-link.ts`).
 //
 // From before the restore's first write until after VERSION, the file RESTORING marks an empty directory. A start that finds it
 // without VERSION either restores again or is refused (`data-dir/storage/storage.ts`).
@@ -16,22 +17,23 @@ import { ServerError, messageIn } from './common/errors.ts';
 import { asServerError, openDataDirectory } from './data-dir/data-directory.ts';
 import { bootstrapOf } from './data-dir/identity.ts';
 import { install } from './data-dir/install.ts';
-import type { Lineage } from './data-dir/new-history.ts';
+import { type Lineage, UUID_BYTES } from './data-dir/new-history.ts';
 import { nextKeptPath } from './data-dir/set-aside.ts';
 import { beforeFirstStart } from './first-start.ts';
 import { ancestryOf } from './operations/backup/ancestry.ts';
 import { Archive, callTimeoutMs } from './operations/backup/archive.ts';
+import type { BaseLink } from './operations/backup/base-link.ts';
 import { StaleDirectoryError } from './operations/backup/check-directory.ts';
-import { RefusedTargetError, checkNoBackupBelow, hasEarlierBackup } from './operations/backup/check-target.ts';
+import { RefusedTargetError, checkNoBackupBelow, checkTarget, hasEarlierBackup } from './operations/backup/check-target.ts';
 import { type RestorePlan, planRestore } from './operations/backup/restore-plan.ts';
 import { ReplacedError, claimRun, retryAfterClaim } from './operations/backup/run-claims.ts';
-import type { RunOptions } from './operations/backup/run.ts';
+import type { Restored, RunOptions } from './operations/backup/run.ts';
 import { type Timeline, checkIsLatest, chooseAmong, highestRevision, listTimelines } from './operations/backup/timelines.ts';
 import type { OwnServer, StartOptions } from './running-server.ts';
 
 const PROGRESS_MS = 10_000;
 
-type RestoredOptions = StartOptions & Pick<RunOptions, 'knownTimelines'>;
+type RestoredOptions = StartOptions & Pick<RunOptions, 'restored'>;
 
 interface Latest {
   readonly plan: RestorePlan;
@@ -48,7 +50,7 @@ export async function startRestoring(
   const restore = new Restore(options, backup);
   const restored = (): RestoredOptions => ({
     ...options,
-    knownTimelines: restore.timelines,
+    restored: restore,
     config: { ...options.config, backup: { ...backup, isRestored: true } },
   });
   const progress = options.env.timers.every(PROGRESS_MS, () => restore.reportProgress());
@@ -64,7 +66,7 @@ export async function startRestoring(
   }
 }
 
-class Restore {
+class Restore implements Restored {
   /** The latest listing of the target. */
   timelines: readonly Timeline[] = [];
   readonly #options: StartOptions;
@@ -73,6 +75,7 @@ class Restore {
   readonly #staged: StagedStore;
   /** The part of the download that is done, while there is one. */
   #fraction: number | undefined;
+  #link: BaseLink | undefined;
 
   constructor(options: StartOptions, backup: BackupSettings) {
     const { place, keys } = backup;
@@ -80,6 +83,12 @@ class Restore {
     this.#backup = backup;
     this.#archive = new Archive(place, { env: options.env, keys, timeoutMs: callTimeoutMs(place) });
     this.#staged = new StagedStore(options);
+  }
+
+  takeLink(): BaseLink | undefined {
+    const link = this.#link;
+    this.#link = undefined;
+    return link;
   }
 
   reportProgress(): void {
@@ -140,7 +149,19 @@ class Restore {
     const { lineage, plan, timelines } = await this.#takeOver(before).catch(cannotRestore);
     const { identity, members } = bootstrapOf(config);
     const backupEnd = { ...plan.end, revision: highestRevision(timelines) };
-    const store = await this.#staged.initialize(members, { lineage, backupEnd, wasScanned: true });
+    const clusterUuid = env.random.bytes(UUID_BYTES);
+    const store = await this.#staged.initialize(members, { lineage, backupEnd, wasScanned: true, clusterUuid });
+    // A predecessor without a run has not been fenced, and may go on to remove what a link would need.
+    if (plan.copy.isLinked !== true && timelines.some(({ id, head }) => id === plan.cluster && head?.run !== undefined))
+      this.#link = {
+        lineage,
+        members,
+        clusterUuid,
+        knownRevision: backupEnd.revision,
+        index: store.index,
+        term: store.term,
+        level: store.level,
+      };
     await this.#staged.discard();
     const markers = { REVISION_TIMES: revisionTimesOf(plan.cluster, timelines, env.clock.wallMs()) };
     const { dataDirectory } = config;
@@ -151,6 +172,7 @@ class Restore {
   /** Stages every write that an earlier run has acknowledged, and makes sure that none acknowledges another. */
   async #takeOver(before: Latest): Promise<Latest & { readonly lineage: Lineage }> {
     const archive = this.#archive;
+    await checkTarget(archive, { origin: 'restore' });
     await this.#download(before.plan);
     // What this replays does not count toward the time without writes.
     await this.#staged.catchUp(archive, before.plan.cluster);
@@ -158,13 +180,13 @@ class Restore {
     let staged: string | undefined = before.plan.cluster;
     return retryAfterClaim(this.#options.env, async () => {
       const { plan, timelines } = await this.#planLatest();
-      let index = plan.cluster === staged ? await this.#catchUpFully(plan.cluster) : -1;
+      let index = plan.cluster === staged ? await this.#staged.catchUpFully(archive, plan.cluster) : -1;
       // Another start has come in between, or the log has a gap.
       if (index < plan.end.index) {
         staged = undefined;
         await this.#download(plan);
         staged = plan.cluster;
-        index = await this.#catchUpFully(plan.cluster);
+        index = await this.#staged.catchUpFully(archive, plan.cluster);
       }
       return { plan, timelines, lineage: { origin: 'restore', parent: { id: plan.cluster, index }, run, ...ancestryOf(timelines) } };
     });
@@ -175,15 +197,6 @@ class Restore {
     await this.#staged.restore({ place: this.#archive, plan, onProgress: (done) => Promise.resolve(void (this.#fraction = done)) });
     this.#fraction = undefined;
     await this.#staged.scan();
-  }
-
-  /** The fenced process may be merging its last segments, and one listing can miss both the input and the output of that. */
-  async #catchUpFully(timeline: string): Promise<number> {
-    for (let previous = -1; ;) {
-      const index = await this.#staged.catchUp(this.#archive, timeline);
-      if (index === previous) return index;
-      previous = index;
-    }
   }
 
   async #planLatest(): Promise<Latest> {

@@ -22,6 +22,8 @@ export interface Recovery {
   readonly backupEnd: Mark | undefined;
   /** Whether the store has passed `scan`. */
   readonly wasScanned?: boolean;
+  /** See `NewHistory.clusterUuid`. */
+  readonly clusterUuid?: Uint8Array;
 }
 
 export class StagedStore {
@@ -57,6 +59,20 @@ export class StagedStore {
     return withEngine(env, this.#path, (engine) => replayNewSegments(archive, timeline, engine));
   }
 
+  /**
+   * Like `catchUp`, for a timeline that acknowledges no more writes. Its process may be merging its last segments, and one listing can
+   * miss both the input and the output of that.
+   */
+  catchUpFully(archive: Archive, timeline: string): Promise<number> {
+    return withEngine(this.#options.env, this.#path, async (engine) => {
+      for (let previous = -1; ;) {
+        const index = await replayNewSegments(archive, timeline, engine);
+        if (index === previous) return index;
+        previous = index;
+      }
+    });
+  }
+
   /** Stages all that the stopped member has. Throws `ServerError` with code `corrupt` if some of it is damaged. */
   async copy(): Promise<Lineage> {
     const { env, config } = this.#options;
@@ -72,13 +88,13 @@ export class StagedStore {
   }
 
   /** Turns the data into the initial state of a cluster of `members`, in the staging directory, and checks it. */
-  async initialize(members: readonly pb.Member[], { lineage, backupEnd, wasScanned = false }: Recovery): Promise<CheckedStore> {
+  async initialize(members: readonly pb.Member[], { lineage, backupEnd, wasScanned = false, ...uuid }: Recovery): Promise<CheckedStore> {
     const { env, config, logger } = this.#options;
     const { dataDirectory } = config;
     await finishInstall(env.fs, dataDirectory);
     await discardStaging(env.fs, dataDirectory);
     await cloneStore(env.fs, this.#path, stagedStore(dataDirectory));
-    const history = { lineage, members, index: FIRST_INDEX, term: FIRST_TERM, knownRevision: backupEnd?.revision ?? 0 };
+    const history = { ...uuid, lineage, members, index: FIRST_INDEX, term: FIRST_TERM, knownRevision: backupEnd?.revision ?? 0 };
     const revision = await withEngine(env, stagedStore(dataDirectory), (engine) => beginNewHistory(env, engine, history));
     const lead = leadOverClock(env, revision);
     if (lead !== undefined) logger.warn(lead);

@@ -43,6 +43,8 @@ export interface NewHistory {
   readonly knownRevision: number;
   /** See `LoadedState.level`. */
   readonly level?: number;
+  /** It is random by default. */
+  readonly clusterUuid?: Uint8Array;
 }
 
 /** The options of a restore that concern revisions. */
@@ -76,7 +78,7 @@ export function leadOverClock(env: Env, revision: number): string | undefined {
 /** Makes the change durable, and returns the revision of the store. For a restore, `index` must be that of a new cluster. */
 export async function beginNewHistory(env: Env, engine: Engine, { lineage, knownRevision, ...state }: NewHistory): Promise<number> {
   const old = readState(engine);
-  const clusterUuid = env.random.bytes(UUID_BYTES);
+  const clusterUuid = state.clusterUuid ?? env.random.bytes(UUID_BYTES);
   // A repaired store may be repaired or forced again before it is backed up. Without an ID, it passes its parent on.
   const record = lineage.origin === 'repair' ? lineage : { ...lineage, id: hex(clusterUuid) };
   if (lineage.origin === 'restore') {
@@ -95,12 +97,16 @@ export async function beginNewHistory(env: Env, engine: Engine, { lineage, known
 }
 
 /** Returns how a restore with these options raises the revision, or undefined if it does not. */
-export function raiseOf({ bumpRevision, marksCompacted }: RevisionOptions, knownRevision = 0): RevisionRaise | undefined {
+export function raiseOf(
+  { bumpRevision, marksCompacted }: RevisionOptions,
+  knownRevision = 0,
+  knownIndex?: number,
+): RevisionRaise | undefined {
   if (bumpRevision === 0) return undefined;
   // etcd's manual advises a bump of a billion, as a guess at what the clock tells us. Added to a revision that has come
   // from the clock, it would get ahead of the clock, and the next restore would fall behind it.
   const bump = bumpRevision !== undefined && bumpRevision > REVISION_BUMP ? bumpRevision : undefined;
-  return { knownRevision, bump, compacts: marksCompacted === true };
+  return { knownRevision, knownIndex, bump, compacts: marksCompacted === true };
 }
 
 /** Returns what a restored store needs in order to make the `raise` when its cluster first starts. Throws `ServerError`. */

@@ -20,6 +20,8 @@ export type TimelineOrigin =
 export interface RevisionRaise {
   /** The highest revision that the backup target showed, or 0. */
   readonly knownRevision: number;
+  /** The end of the latest run's log, if that was beyond its head, where the target does not show the revision. */
+  readonly knownIndex?: number | undefined;
   /** The least amount by which the revision must rise. */
   readonly bump?: number | undefined;
   /** Whether the restored history must be discarded. */

@@ -13,6 +13,7 @@ import { type RebuiltPoint, rebuildStore } from '../operations/backup/rebuild.ts
 import { readStoreRange } from '../operations/backup/rebuilt-store.ts';
 import type { RestorePoint } from '../operations/backup/restore-point.ts';
 import type { ServerConfig } from '../common/config.ts';
+import type { RevisionOptions } from '../data-dir/new-history.ts';
 import type { OwnServer, RunningServer } from '../running-server.ts';
 import { Members } from './members.ts';
 
@@ -101,11 +102,13 @@ export class BackupFixture {
     await this.stop(name);
   }
 
-  /** Restores the latest state onto the disk of `name`, as an operator does. */
-  async restoreInto(name: string): Promise<void> {
+  /** Restores a state onto the disk of `name`, as an operator does. */
+  async restoreInto(name: string, restorePoint: RestorePoint = {}, revisions: RevisionOptions = {}): Promise<void> {
     const env = { ...this.env, fs: this.members.diskOf(name) };
-    const plan = await planRestore(this.target, {});
-    await this.waitFor(restoreBackup({ env, place: this.target, plan, member: hostConfig(name), onProgress: () => Promise.resolve() }));
+    const plan = await planRestore(this.target, restorePoint);
+    await this.waitFor(
+      restoreBackup({ ...revisions, env, place: this.target, plan, member: hostConfig(name), onProgress: () => Promise.resolve() }),
+    );
   }
 
   /** Returns the target as an object store, which awaits `before` ahead of each call. */

@@ -44,8 +44,16 @@ export const backupMutations: readonly Mutation[] = [
   {
     name: 'backup: a start does not replay what was written during its download',
     file: 'server/dist/restoring-start.js',
-    find: 'await this.#catchUpFully(plan.cluster) : -1',
+    find: 'await this.#staged.catchUpFully(archive, plan.cluster) : -1',
     replace: 'Number.MAX_SAFE_INTEGER : -1',
+    scenario: 'deployments',
+    ciSeed: 1,
+  },
+  {
+    name: 'backup: a run serves without its link',
+    file: 'server/dist/operations/backup/log-shipper.js',
+    find: 'await writeLink(',
+    replace: 'void (',
     scenario: 'deployments',
     ciSeed: 1,
   },

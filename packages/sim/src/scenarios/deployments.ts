@@ -1,6 +1,6 @@
 // The deployments scenario. A store that restores itself is deployed again and again under load, on hosts that lose their disks.
-// Deployments are killed, overlap, start at once, or start on a leftover or a copy of an earlier directory. The target is slow,
-// full or silent, executes uploads late and twice, and is emptied. It checks that:
+// Deployments are killed, overlap, start at once, end before their base backup is complete, or start on a leftover or a copy of an
+// earlier directory. The target is slow, full or silent, executes uploads late and twice, and is emptied. It checks that:
 //
 // - the process that accepts a write has every key that any process has acknowledged, or has shown to a reader,
 // - at most one process accepts writes, and the others stop with the code `replaced`, and
@@ -39,7 +39,7 @@ interface Deployment {
 /** See the top of this file. */
 export async function deploymentsScenario(world: World, _seed: number, witness: ScenarioWitness): Promise<void> {
   const host = new Host(world);
-  const steps = [host.kill, host.overlap, host.overlap, host.startTwo, host.killStart, host.breakTarget, host.emptyTarget];
+  const steps = [host.kill, host.overlap, host.overlap, host.startTwo, host.killStart, host.endEarly, host.breakTarget, host.emptyTarget];
   await host.settle();
   for (let i = 0; i < STEPS; i++) {
     await world.sleep(pick(world.random, [50, 500, 6000]) * world.random.float());
@@ -100,6 +100,18 @@ class Host {
     const deployment = this.#deploy();
     await this.#world.sleep(1500 * this.#world.random.float());
     this.#kill(deployment);
+  };
+
+  /** Some runs in a row take writes, and are killed or replaced while their base backup has only its link. */
+  readonly endEarly = async (): Promise<void> => {
+    const { random } = this.#world;
+    this.#store.partMs = 2000;
+    for (let left = 1 + random.below(3); left > 0; left--) {
+      await this.#deploy().started.promise;
+      await this.#world.sleep(3000 * random.float());
+      if (random.chance(0.5)) await this.kill();
+    }
+    this.#store.partMs = 0;
   };
 
   readonly breakTarget = async (): Promise<void> => {

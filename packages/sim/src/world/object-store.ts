@@ -21,6 +21,8 @@ export class ObjectStore {
   fault: StoreFault | undefined;
   /** The probability that an upload takes effect again, up to `MAX_REPEAT_MS` later. */
   repeatChance = 0;
+  /** The time that the upload of each part of a base backup takes in addition. */
+  partMs = 0;
   readonly #timers: Timers;
   readonly #random: Random;
   readonly #objects = new Map<string, Uint8Array>();
@@ -32,7 +34,7 @@ export class ObjectStore {
 
   /** Returns a client for one process. A call that the process started before it died may still take effect. */
   client(gate: EventGate): BackupPlace {
-    const call = <T>(work: () => T): Promise<T> => this.#call(gate, work);
+    const call = <T>(work: () => T, transferMs = 0): Promise<T> => this.#call(gate, work, transferMs);
     const namesAfter = (prefix: string, after: string): StoredObject[] =>
       [...this.#objects]
         .filter(([name]) => name.startsWith(prefix) && name > after)
@@ -42,12 +44,13 @@ export class ObjectStore {
       title: 's3://simulated',
       put: (name, bytes) => {
         const copy = Uint8Array.from(bytes);
+        const transferMs = /\.\d{6}$/.test(name) ? this.partMs : 0;
         return call(() => {
           if (this.fault === 'full') throw new Error('bucket quota exceeded');
           this.#objects.set(name, copy);
           if (this.repeatChance > 0 && this.#random.chance(this.repeatChance))
             this.#timers.after(MAX_REPEAT_MS * this.#random.float() ** 2, () => this.#objects.set(name, copy));
-        });
+        }, transferMs);
       },
       get: (name) =>
         call(() => {
@@ -87,14 +90,14 @@ export class ObjectStore {
     return name;
   }
 
-  #call<T>(gate: EventGate, work: () => T): Promise<T> {
+  #call<T>(gate: EventGate, work: () => T, transferMs: number): Promise<T> {
     const { fault } = this;
     const random = this.#random;
     const delayMs = (): number => random.float() * (fault === 'slow' ? 3000 : 10);
     return new Promise((resolve, reject) => {
       if (gate.isDead || fault === 'silent') return;
       const reply = (settle: () => void): unknown => this.#timers.after(delayMs(), () => gate.enter(settle));
-      this.#timers.after(delayMs(), () => {
+      this.#timers.after(transferMs + delayMs(), () => {
         try {
           const result = work();
           if (fault === 'loses-replies' && random.chance(0.3)) throw new Error('connection reset');

@@ -76,6 +76,8 @@ export async function runBackupStatus(host: Host, { format }: Globals, url: stri
   if (headError !== undefined) throw new CommandError('failed', headError);
   if (gaps.some(({ to }) => to > newest.index))
     throw new CommandError('failed', 'the log has a gap after the last base backup, so the newest state cannot be restored');
+  if (bases.at(-1)?.isLinked === true && !all.some((each) => each.id === head?.parent?.id))
+    throw new CommandError('failed', `timeline ${head?.parent?.id} is missing, and the newest state cannot be restored without it`);
   // An idle leader announces how long it will leave the target alone.
   if (lagSeconds * 1000 > maxLagMs + (head?.idleMs ?? 0))
     throw new CommandError(

@@ -32,7 +32,14 @@ export async function runBackupPrune(host: Host, { format }: Globals, url: strin
 }
 
 async function removeInactive({ env, archive }: Source, id: string, isDryRun: boolean): Promise<Pruned> {
-  const timeline = (await listTimelines(archive)).find((each) => each.id === id);
+  const timelines = await listTimelines(archive);
+  const timeline = timelines.find((each) => each.id === id);
+  const heir = timelines.find(({ head, bases }) => head?.parent?.id === id && bases.at(-1)?.isLinked === true);
+  if (heir)
+    throw new CommandError(
+      'failed',
+      `timeline ${heir.id} builds on this one, because its own base backup is not complete; wait for that, or remove that timeline first`,
+    );
   if (timeline?.headError !== undefined)
     throw new CommandError('failed', `cannot determine whether a cluster is still writing to this timeline: ${timeline.headError}`);
   if (timeline && Math.abs(env.clock.wallMs() - timeline.end.timeMs) < ACTIVE_WINDOW_MS + (timeline.head?.idleMs ?? 0))

@@ -177,6 +177,52 @@ test('the first run takes over from a version that reads no claims, and goes on 
   assert.equal(await nextKeys(t), 'new');
 });
 
+test('of two overlapping deployments that read no claims, the one that has lasted longer is restored', async () => {
+  for (const [ended, survivor] of [
+    ['n1', 'n2'],
+    ['n2', 'n1'],
+  ] as const) {
+    const t = new BackupFixture();
+    await t.start();
+    await t.restoreInto('n2');
+    await t.start({}, 'n2');
+    for (const name of [ended, survivor]) {
+      await t.put(name, '', name);
+      await t.stop(name);
+      await t.advance(1000);
+    }
+    const archive = new Archive(t.target, { env: t.env });
+    for (const { id, head = assert.fail() } of await listTimelines(archive))
+      await t.waitFor(writeHead(archive, id, { ...head, restoresItself: true }));
+    assert.equal(await nextKeys(t), survivor);
+  }
+});
+
+test('a restored directory gives way to a later write, also if no head shows that yet', async () => {
+  const t = new BackupFixture();
+  await t.launch({ restores });
+  await t.restoreInto('image');
+  await t.put('a');
+  await t.stop('n1', 0);
+  await t.launch({ restores }, 'image');
+  assert.equal(await t.keys('image'), 'a');
+  await t.stop('image');
+});
+
+for (const bumpRevision of [undefined, 0])
+  test(`an operator goes back behind the last write of a killed run, unless the restore records nothing: ${bumpRevision}`, async () => {
+    const t = new BackupFixture();
+    await t.launch({ restores });
+    const revision = await t.put('a');
+    await t.put('b');
+    await t.stop('n1', 0);
+    await t.restoreInto('laptop', { revision }, { bumpRevision });
+    if (bumpRevision === 0) return assert.rejects(t.launch({ restores }, 'laptop'), /has writes that the data directory lacks/);
+    await t.launch({ restores }, 'laptop');
+    await t.stop('laptop');
+    assert.equal(await nextKeys(t), 'a');
+  });
+
 test('a restore does not choose a rehearsal that production has outlasted', async () => {
   const t = new BackupFixture();
   await t.start();

@@ -5,10 +5,9 @@ import { fromUtf8, utf8 } from '@distrokv/base';
 import { type Env, type Pacer, sha256 } from '@distrokv/env';
 import { isStoreFile } from '@distrokv/lsm';
 import { ServerError } from '../../common/errors.ts';
-import { Archive } from './archive.ts';
+import type { Archive } from './archive.ts';
 import { readKeyId } from './envelope.ts';
 import { NO_KEY } from './encryption-keys.ts';
-import type { BackupPlace } from '../../common/backup-target.ts';
 import { prefetch } from './prefetch.ts';
 
 const PART_BYTES = 4 << 20;
@@ -128,15 +127,6 @@ export async function readManifest(archive: Archive, base: string): Promise<Mani
   const sealed = Buffer.from(outer.sealed, 'base64');
   const inner = parse(await archive.unseal(name, sealed));
   return { ...inner, bytes: bytesOf(inner.files), keyId: readKeyId(sealed, name), isLegacy: false };
-}
-
-/**
- * Returns the uncompressed size, in bytes, of the store in the base backup `name`.
- * @throws `ServerError` with code `corrupt` if the manifest is missing or corrupt, or `invalid-config` if its key is
- * missing.
- */
-export async function baseBackupSize(target: BackupPlace, name: string): Promise<number> {
-  return (await readManifest(new Archive(target), name)).bytes;
 }
 
 /** Returns the name of a part that the manifest lists and the target lacks, if there is one. */

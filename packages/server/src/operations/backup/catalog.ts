@@ -4,6 +4,7 @@
 //   TIMELINE/head                                 how far the backup is complete, and the timeline's origin
 //   TIMELINE/copy/INDEX-REVISION-TIME/FILE.PART   a base backup: the files of a checkpoint
 //   TIMELINE/copy/INDEX-REVISION-TIME/files       its manifest, written last
+//   TIMELINE/copy/INDEX-REVISION-TIME/link        stands in for the files until then (`base-link.ts`)
 //   TIMELINE/segments/TO-FROM-REVISION-FIRST-LAST-BYTES-KEY-WRITER
 //                                                 a segment: committed entries of the Raft log
 //   TIMELINE/log/FROM-TO-REVISION-TIME            a segment in layout 1, which this version only reads
@@ -32,6 +33,8 @@ export interface Mark {
  */
 export interface BaseBackupRef extends Mark {
   readonly name: string;
+  /** Set if it has no manifest yet, and a reader must follow its link to the parent timeline. */
+  readonly isLinked?: boolean;
 }
 
 /**
@@ -69,7 +72,7 @@ export function isBackupObject(listedName: string): boolean {
   // A directory target lists what is left of an interrupted write.
   const name = listedName.replace(/((?<=\/head)\.[0-9a-f]{8})?\.tmp$/, '');
   const file = BASE_BACKUP_NAME.exec(name)?.[5];
-  if (file !== undefined) return file === 'files' || isStoreFile(/^(.+)\.\d{6}$/.exec(file)?.[1] ?? '');
+  if (file !== undefined) return file === 'files' || file === 'link' || isStoreFile(/^(.+)\.\d{6}$/.exec(file)?.[1] ?? '');
   return /^[^/]+\/head$/.test(name) || SUCCESSOR_NAME.test(name) || SEGMENT_NAME.test(name) || LEGACY_SEGMENT_NAME.test(name);
 }
 
@@ -89,11 +92,13 @@ export function describeRevision({ revision, timeMs }: Mark): string {
 }
 
 export interface ListedBaseBackup extends BaseBackupRef {
-  /** Whether the manifest exists. */
+  /** Whether the manifest or a link exists. */
   readonly isComplete: boolean;
   readonly objects: number;
   readonly bytes: number;
 }
+
+const LINKED = { isComplete: true, isLinked: true } as const;
 
 /** Lists all base backups of a timeline in log order, including incomplete ones. */
 export async function listAllBaseBackups(archive: Archive, timeline: string): Promise<ListedBaseBackup[]> {
@@ -102,9 +107,10 @@ export async function listAllBaseBackups(archive: Archive, timeline: string): Pr
     for (const object of page) {
       const [, name, index, revision, timeMs, file] = BASE_BACKUP_NAME.exec(object.name) ?? [];
       if (name === undefined || !isBackupObject(object.name)) continue;
-      const { isComplete = false, objects = 0, bytes = 0 } = bases.get(name) ?? {};
+      const { isComplete = false, isLinked = false, objects = 0, bytes = 0 } = bases.get(name) ?? {};
       const mark = { index: Number(index), revision: Number(revision), timeMs: Number(timeMs) };
-      bases.set(name, { name, ...mark, isComplete: isComplete || file === 'files', objects: objects + 1, bytes: bytes + object.bytes });
+      const state = file === 'files' ? { isComplete: true } : isLinked || (file === 'link' && !isComplete) ? LINKED : { isComplete };
+      bases.set(name, { name, ...mark, ...state, objects: objects + 1, bytes: bytes + object.bytes });
     }
   return [...bases.values()].sort((a, b) => a.index - b.index || a.timeMs - b.timeMs);
 }

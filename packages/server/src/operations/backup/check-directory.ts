@@ -16,7 +16,7 @@ import { ancestryOf } from './ancestry.ts';
 import { RefusedTargetError, anotherStoreError, checkTarget } from './check-target.ts';
 import { ForkDetectedError, LogShipper, type LogShipperOptions } from './log-shipper.ts';
 import { listClaims, seriesOf } from './run-claims.ts';
-import { type Timeline, isSuperseded, listTimelines } from './timelines.ts';
+import { type Timeline, indexBeyondHead, isSuperseded, listTimelines } from './timelines.ts';
 
 /** The target has writes that the data directory lacks. */
 export class StaleDirectoryError extends ServerError {
@@ -58,6 +58,11 @@ export async function checkDirectory(options: LogShipperOptions): Promise<Timeli
       (terms) =>
         `${archive.title} holds a store that the data directory does not descend from: to go on with that store, start with an empty directory; to use this directory instead, choose another ${terms.backupTo}`,
     );
+  if (rivals.some((rival) => mayBeLater(rival, record)))
+    throw new RefusedTargetError(
+      (terms) =>
+        `${archive.title} has writes that the data directory lacks, and that its restore may not have known of: to keep them, start with an empty directory; to use this directory instead, choose another ${terms.backupTo}`,
+    );
 
   // The directory may have been copied before its run ended.
   if (own !== undefined)
@@ -94,12 +99,22 @@ export function isUnused(store: Store): boolean {
   return timelineOf(store).origin === 'first-start' && store.state.revision <= 1 && !store.auth.isOn;
 }
 
+/** For a restore that has not recorded how far the target went, such as a standby's, or one that has not raised the revision. */
+function mayBeLater({ id, head, end }: Timeline, record: TimelineRecord): boolean {
+  const { origin, parent, raise } = record;
+  if (record.id !== undefined || origin !== 'restore' || (raise?.knownRevision ?? 0) > 0) return false;
+  return head?.restoresItself === true && (id !== parent?.id || end.index > parent.index);
+}
+
 function isLater(rival: Timeline, store: Store, own: Timeline | undefined): boolean {
   const { id, run, raise } = timelineOf(store);
   const { head, end } = rival;
   // An operator has restored this state on purpose. That choice holds unless the store has taken writes since.
-  if (id === undefined)
-    return head?.restoresItself === true && raise !== undefined && raise.knownRevision > 0 && end.revision > raise.knownRevision;
+  if (id === undefined) {
+    const { knownRevision = 0, knownIndex = 0 } = raise ?? {};
+    if (head?.restoresItself !== true || knownRevision === 0) return false;
+    return end.revision > knownRevision || (end.revision === knownRevision && (indexBeyondHead(rival) ?? 0) > knownIndex);
+  }
   if (run !== undefined && head?.run !== undefined) return head.run > run;
   if (own !== undefined && head?.restoresItself !== true) return isSuperseded(own, [rival]);
   // Each restore raises the revision.

@@ -25,7 +25,7 @@ import type { Replica } from '../../consensus/replica/replica.ts';
 import { Archive, SilentTargetError, callTimeoutMs } from './archive.ts';
 import type { Segment } from './catalog.ts';
 import { RefusedTargetError, checkTarget } from './check-target.ts';
-import { ReplacedError, renewClaim } from './run-claims.ts';
+import { ReplacedError } from './run-claims.ts';
 import { type ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { mergeOldest } from './segment-merge.ts';
 import { DamageError, messageIn } from '../../common/errors.ts';
@@ -190,7 +190,8 @@ export class ContinuousBackup {
     const { env, replica } = this.#options;
     if (replica.leader !== replica.id) return false;
     this.#hurry?.resolve();
-    if (((part === 'log' ? this.#shipper?.end : this.#shipper?.base?.index) ?? 0) >= index) return true;
+    const { end, base } = this.#shipper ?? {};
+    if (((part === 'log' ? end : base?.isLinked === true ? 0 : base?.index) ?? 0) >= index) return true;
     if (part === 'base') this.#wantedBaseIndex = Math.max(this.#wantedBaseIndex, index);
     const failure = this.#failing.get('ship') ?? (part === 'base' ? this.#failing.get('base') : undefined);
     if (failure) throw new Error(`the backup is failing: ${messageOf(failure.error)}`, { cause: failure.error });
@@ -209,7 +210,9 @@ export class ContinuousBackup {
       if (this.#isStopped || (this.#failing.get('ship')?.error instanceof SilentTargetError && !this.#isStopping)) return;
       this.#startTask('ship', () => this.#shipRound());
       await this.#running.get('ship');
-      if (isThorough || this.#shipper?.base === undefined) {
+      const linking = isThorough ? undefined : this.#shipper?.linking;
+      if (linking) await Promise.race([linking, this.#running.get('base')]);
+      else if (isThorough || this.#shipper?.base === undefined) {
         this.#hurry?.resolve();
         await this.#running.get('base');
       }
@@ -421,8 +424,9 @@ export class ContinuousBackup {
       if (this.#shipper?.base === undefined) throw new Error('the store has stopped after an error');
       if (this.#shipper.hasWritesUpTo(position)) return;
     } else if (this.#options.replica.isCurrent) {
-      // A sole member knows that nothing else was acknowledged, so it can advance the head too.
-      await this.#catchUp(position, false);
+      // A sole member knows that nothing else was acknowledged, so it can advance the head too. The next start is
+      // shorter if it finds more than a link.
+      await this.#catchUp(position, this.#shipper?.base?.isLinked === true);
       const reason = this.#shortfall(position);
       if (reason === undefined) return;
       throw new Error(reason, { cause: this.#failing.get('ship')?.error });
@@ -474,9 +478,9 @@ export class ContinuousBackup {
       return this.#ensureAttached();
     }
     const options = this.#shipperOptions();
-    if (options.run) await renewClaim(options.archive, options.run.name);
-    await this.#checkTarget();
-    const shipper = await LogShipper.attach(options);
+    const link = await this.#run?.renewClaim(options.archive);
+    if (link === undefined) await this.#checkTarget();
+    const shipper = link ? LogShipper.begin(options, link) : await LogShipper.attach(options);
     signal.throwIfAborted();
     return (this.#shipper = shipper);
   }
@@ -519,7 +523,7 @@ export class ContinuousBackup {
 
   #isBaseBackupDue({ base, logBytes, clockMs, archive }: LogShipper, index: number): boolean {
     if (this.#isStopping) return base === undefined;
-    if (base?.clockMs === undefined || base.keyId !== archive.keyId) return true;
+    if (base?.clockMs === undefined || base.keyId !== archive.keyId || base.isLinked === true) return true;
     if (base.index < this.#wantedBaseIndex && index >= this.#wantedBaseIndex) return true;
     return (
       index > base.index && (clockMs - base.clockMs >= this.#options.settings.everyMs || logBytes > Math.max(MIN_LOG_BYTES, base.bytes / 2))
@@ -533,7 +537,7 @@ export class ContinuousBackup {
     const job = { env, logger, store, log, hurried, isEmbedded, directory: `${directory}/backup`, signal: this.#abort.signal };
     // Their room may be what this attempt or the log needs. A failure to remove them must not prevent a backup.
     const removeUnfinished = (): Promise<void> => removeUnfinishedBases(archive, timeline, store.members.length > 1).catch(() => {});
-    await removeUnfinished();
+    if (shipper.linking === undefined) await removeUnfinished();
     const base = await takeBaseBackup(shipper, job).catch(async (error: unknown) => {
       if (!(error instanceof SilentTargetError)) await removeUnfinished();
       throw error;
@@ -557,7 +561,10 @@ export class ContinuousBackup {
     const { keepMs } = settings;
     // An unencrypted manifest or head could be forged to look old, so pruning does not trust one.
     const archive = new Archive(shipper.archive, { allowsUnencrypted: false });
-    await pruneTimeline(archive, timeline, { keepMs, clockMs });
+    if (base?.isLinked === true) return;
+    // A successor's link needs a base backup that the successor has seen. If the fence holds, it will see `base`, so that one stays.
+    await this.#run?.checkFence(archive);
+    await pruneTimeline(archive, timeline, { keepMs, clockMs: Math.min(clockMs, (base?.clockMs ?? Infinity) + keepMs) });
     const own = { id: timeline, head: head && { ...head, clockMs } };
     for (const id of await pruneReplacedTimelines(archive, own, keepMs, env.clock.wallMs()))
       logger.info('removed a replaced timeline from the backup, because its retention period has passed', { timeline: id });

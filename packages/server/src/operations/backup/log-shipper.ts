@@ -13,6 +13,7 @@ import { ServerError } from '../../common/errors.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import { type Archive, MissingObjectError } from './archive.ts';
 import { type Manifest, findMissingPart, readManifest } from './base-backup.ts';
+import { type BaseLink, writeLink } from './base-link.ts';
 import {
   type Mark,
   type Segment,
@@ -27,7 +28,7 @@ import { type Head, endOf, readHead, writeHead } from './timeline-head.ts';
 import type { ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { digestOf, encodeGroup, readSegment } from './segment.ts';
 import { timelineOf } from '../../data-dir/timeline-record.ts';
-import { type Timeline, isSuperseded, listTimelines, markPredecessors, relatedTimelines } from './timelines.ts';
+import { type NewTimeline, type Timeline, isSuperseded, listTimelines, markPredecessors, relatedTimelines } from './timelines.ts';
 import { type Position, hasWritesBetween } from './unshipped-writes.ts';
 
 /** The approximate size limit of a segment. */
@@ -58,7 +59,7 @@ export interface LogShipperOptions {
   readonly restoresItself: boolean;
   /** Set once such a store has begun its run. `checkFence` rejects unless that still has the highest claim. */
   readonly run?: { readonly name: string; readonly checkFence: (archive: Archive) => Promise<void> } | undefined;
-  /** What the start of the run has listed. See `listTimelines`. */
+  /** What the start of the run has listed after its claim. */
   readonly knownTimelines?: readonly Timeline[] | undefined;
 }
 
@@ -98,6 +99,8 @@ export class LogShipper {
   #shipping: Promise<unknown> = Promise.resolve();
   /** The end of the shipped log when `inspect` last began to list it. */
   #inspectedEnd = 0;
+  /** Set until the first base backup has been linked. */
+  #pending: { readonly link: BaseLink; readonly written: PromiseWithResolvers<void> } | undefined;
 
   /**
    * Creates a shipper that resumes where the previous leader stopped, if this member's log reaches back that far.
@@ -106,6 +109,15 @@ export class LogShipper {
   static async attach(options: LogShipperOptions): Promise<LogShipper> {
     const shipper = new LogShipper(options);
     await shipper.#attach();
+    return shipper;
+  }
+
+  /** Creates the shipper of a timeline to which nothing has been written, and whose first base backup gets this link. */
+  static begin(options: LogShipperOptions, link: BaseLink): LogShipper {
+    const shipper = new LogShipper(options);
+    shipper.#pending = { link, written: Promise.withResolvers() };
+    shipper.#end = link.index;
+    shipper.#clockOffsetMs = -options.env.clock.monotonicMs();
     return shipper;
   }
 
@@ -154,6 +166,22 @@ export class LogShipper {
 
   get head(): Head | undefined {
     return this.#written;
+  }
+
+  /** Defined while the first base backup is yet to be linked, and resolves when it has been. */
+  get linking(): Promise<void> | undefined {
+    return this.#pending?.written.promise;
+  }
+
+  /** Makes a base backup that is about to be uploaded the current one at once, if `begin` has supplied a link for it. */
+  async linkBase(base: Omit<CurrentBaseBackup, 'bytes'>): Promise<void> {
+    if (this.#pending === undefined) return;
+    const { link, written } = this.#pending;
+    await this.shipAhead(base.index);
+    await writeLink(this.archive, base.name, link, digestAt(this.#options.log, base.index));
+    this.base = { ...base, bytes: 0, isLinked: true };
+    this.#pending = undefined;
+    written.resolve();
   }
 
   /** Whether a restore is known to have every write up to `position`. */
@@ -252,7 +280,7 @@ export class LogShipper {
   async hasLostBase(): Promise<boolean> {
     if (this.base === undefined) return false;
     try {
-      await this.archive.get(`${this.base.name}/files`);
+      await this.archive.get(`${this.base.name}/${this.base.isLinked === true ? 'link' : 'files'}`);
       return false;
     } catch (error) {
       if (error instanceof MissingObjectError) return true;
@@ -270,7 +298,7 @@ export class LogShipper {
     if (corruptSegment && corruptSegment.index > base.index) return `${archive.titleOf(corruptSegment.name)} is corrupt`;
     const nowMs = this.#options.env.clock.monotonicMs();
     const isContiguous = contiguousEnd(recent, Math.max(base.index, this.mergedIndex, this.#legacyEnd)) >= this.#inspectedEnd;
-    if (isContiguous && nowMs - this.#fullyCheckedAtMs < FULL_CHECK_MS) return undefined;
+    if (isContiguous && (base.isLinked === true || nowMs - this.#fullyCheckedAtMs < FULL_CHECK_MS)) return undefined;
     // A listing that overlaps a merge can miss both an input and the output, so a second one has to agree.
     const damage = (await this.#findMissing(base)) && (await this.#findMissing(base));
     this.#fullyCheckedAtMs = damage === undefined ? nowMs : -Infinity;
@@ -282,6 +310,7 @@ export class LogShipper {
     const { archive, timeline } = this;
     const end = contiguousEnd(await segmentsAfter(archive, timeline, base.index), base.index);
     if (end < this.#inspectedEnd) return `${archive.titleOf(timeline)} has a gap in its log after position ${end}`;
+    if (base.isLinked === true) return undefined;
     const manifest = await unlessUnreadable(readManifest(archive, base.name));
     if (manifest === undefined) return `the manifest of ${archive.titleOf(base.name)} is corrupt`;
     const part = await findMissingPart(archive, base.name, manifest);
@@ -316,7 +345,7 @@ export class LogShipper {
     await run?.checkFence(archive);
     const previous = this.#head?.index === 0 ? undefined : this.#head;
     const head = await this.#headAt({ index: now.index, revision: now.revision, timeMs: now.confirmedMs }, previous);
-    if (this.#head?.index === 0) await markPredecessors(archive, timeline, this.#options.knownTimelines);
+    if (this.#head?.index === 0) await markPredecessors(archive, this.#asNew);
     this.#head = head;
     await writeHead(archive, timeline, head);
     this.#written = head;
@@ -363,12 +392,16 @@ export class LogShipper {
     this.#head = head;
   }
 
+  get #asNew(): NewTimeline {
+    const { timeline, run, knownTimelines } = this.#options;
+    return { id: timeline, run: run?.name, known: knownTimelines };
+  }
+
   async #headAt(end: Mark, previous: Head | undefined): Promise<Head> {
-    const { archive, timeline, store, knownTimelines } = this.#options;
+    const { archive, store } = this.#options;
     const { origin, parent, seeds, sources } = timelineOf(store);
     const restoresItself = this.#options.restoresItself || undefined;
-    const { follows, followsRevision } =
-      previous ?? (await relatedTimelines(archive, timeline, parent?.id, restoresItself, knownTimelines));
+    const { follows, followsRevision } = previous ?? (await relatedTimelines(archive, this.#asNew, parent?.id, restoresItself));
     return {
       ...end,
       clockMs: this.clockMs,

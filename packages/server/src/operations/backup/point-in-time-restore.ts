@@ -10,7 +10,7 @@ import { ReplicatedState, Store, StoreLoader } from '@distrokv/mvcc';
 import { type InitialClusterState, type NewMemberOptions, type Restored, createMemberDirectory } from '../../data-dir/new-member.ts';
 import { ancestryOnLeaving } from './ancestry.ts';
 import { type RebuildOptions, type RebuiltPoint, rebuildStore } from './rebuild.ts';
-import { highestRevision, listTimelines } from './timelines.ts';
+import { highestRevision, indexBeyondHead, isSuperseded, listTimelines } from './timelines.ts';
 import { ETCD_SOURCE } from '../../data-dir/foreign-files.ts';
 import type { Loss } from '../../data-dir/losses.ts';
 import { raiseOf, restoredTimeline } from '../../data-dir/new-history.ts';
@@ -66,8 +66,11 @@ export async function restoreBackup(options: RestoreBackupOptions): Promise<Rest
     const losses = salvages ? await salvageStaged(options.env, options.member.dataDirectory) : [];
     result = { point, losses };
     // Another cluster's objects may be unreadable, which must not fail this restore.
-    const knownRevision = highestRevision(await listTimelines(options.place).catch(() => []));
-    return initializeCluster({ ...afterLosses(options, losses), knownRevision }, timeline, initialState);
+    const timelines = await listTimelines(options.place).catch(() => []);
+    const knownRevision = highestRevision(timelines);
+    const latest = timelines.find((each) => each.head?.run !== undefined && !isSuperseded(each, timelines));
+    const knownIndex = latest && indexBeyondHead(latest);
+    return initializeCluster({ ...afterLosses(options, losses), knownRevision, knownIndex }, timeline, initialState);
   });
   return { ...restored, timeline, ...defined(result, 'the restored point') };
 }
@@ -85,6 +88,8 @@ export interface NewClusterOptions extends NewMemberOptions {
   readonly checksum?: number | undefined;
   /** See `RevisionRaise.knownRevision`. */
   readonly knownRevision?: number | undefined;
+  /** See `RevisionRaise.knownIndex`. */
+  readonly knownIndex?: number | undefined;
 }
 
 /**
@@ -92,7 +97,7 @@ export interface NewClusterOptions extends NewMemberOptions {
  * revision.
  */
 export function initializeCluster(
-  { env, member, checksum, knownRevision, ...revisions }: NewClusterOptions,
+  { env, member, checksum, knownRevision, knownIndex, ...revisions }: NewClusterOptions,
   parent: string,
   initialState: (data: Uint8Array) => InitialClusterState,
 ): Promise<number> {
@@ -104,7 +109,7 @@ export function initializeCluster(
         ? { origin: 'snapshot-restore' }
         : { origin: 'restore', parent: { id: parent, index: appliedIndex }, ...ancestryOnLeaving(new Store(engine)) },
       revision,
-      raiseOf(revisions, knownRevision),
+      raiseOf(revisions, knownRevision, knownIndex),
     );
     const state = initialState(uuidSeed(checksum === undefined ? parent : `${parent}/${checksum}`, old));
     await StoreLoader.adopt(engine, true).finish({ ...state, ...timeline, revision, compactRevision });

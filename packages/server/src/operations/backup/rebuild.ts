@@ -4,10 +4,12 @@ import type { Engine } from '@distrokv/lsm';
 import { readState } from '@distrokv/mvcc';
 import { ServerError } from '../../common/errors.ts';
 import { removeTree } from '../../common/files.ts';
-import { openOfflineEngine } from '../../data-dir/offline-engine.ts';
+import { beginNewHistory } from '../../data-dir/new-history.ts';
+import { openOfflineEngine, withEngine } from '../../data-dir/offline-engine.ts';
 import { Archive, MissingObjectError } from './archive.ts';
-import { readBaseBackup } from './base-backup.ts';
-import { type Segment, contiguousSegments, segmentsAfter } from './catalog.ts';
+import { type BaseBackupMetadata, readBaseBackup } from './base-backup.ts';
+import { followLink } from './base-link.ts';
+import { type BaseBackupRef, type Segment, contiguousSegments, segmentsAfter } from './catalog.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import { type RestorePlan, planRestore } from './restore-plan.ts';
 import { LogReplayer } from './log-replayer.ts';
@@ -94,9 +96,17 @@ export async function rebuildStore(options: RebuildOptions): Promise<RebuiltPoin
   }
 }
 
-/** Brings a rebuilt store up to what one listing shows of its timeline, or up to a gap. Returns its last entry, which is then durable. */
-export async function replayNewSegments(archive: Archive, timeline: string, engine: Engine): Promise<number> {
-  const replayer = new LogReplayer({ archive, engine, restorePoint: {}, digest: undefined, timeMs: 0 });
+/**
+ * Brings a rebuilt store up to what one listing shows of its timeline, or up to a gap or `restorePoint`. Returns its last entry,
+ * which is then durable.
+ */
+export async function replayNewSegments(
+  archive: Archive,
+  timeline: string,
+  engine: Engine,
+  restorePoint: RestorePoint = {},
+): Promise<number> {
+  const replayer = new LogReplayer({ archive, engine, restorePoint, digest: undefined, timeMs: 0 });
   const { index } = replayer.position;
   const segments = contiguousSegments(await segmentsAfter(archive, timeline, index), index);
   await replayWithRelisting(archive, timeline, segments, replayer, () => Promise.resolve());
@@ -183,7 +193,8 @@ async function openBaseBackup(
 ): Promise<LoadedBaseBackup> {
   await removeTree(env.fs, directory);
   const fraction = plan.pieces.length === 0 ? 1 : 0.5;
-  const { digest } = await download(env, archive, { base: plan.copy.name, directory, verified }, (done) => onProgress(done * fraction));
+  const staging = { env, directory, verified, onProgress: (done: number) => onProgress(done * fraction) };
+  const { digest } = await stageBaseBackup(staging, archive, plan.cluster, plan.copy, download);
   const engine = await openOfflineEngine(env, directory);
   const { position } = plan.moment;
   // In layout 1, the name of a base backup gives only a lower bound on its position.
@@ -191,6 +202,27 @@ async function openBaseBackup(
     return { plan, engine, digest, fraction };
   await engine.close();
   throw new ServerError('corrupt', `${archive.titleOf(plan.copy.name)} is already past position ${formatPosition(position)}`);
+}
+
+/** Puts the store of a base backup into `directory`. Throws the errors of `download`, and for a link, those of `rebuildStore`. */
+export async function stageBaseBackup(
+  { env, directory, verified, onProgress }: Pick<RebuildOptions, 'env' | 'directory' | 'verified' | 'onProgress'>,
+  archive: Archive,
+  timeline: string,
+  { name, index, isLinked = false }: BaseBackupRef,
+  download: typeof fetchBaseBackup = fetchBaseBackup,
+): Promise<BaseBackupMetadata> {
+  if (!isLinked) return download(env, archive, { base: name, directory, verified }, onProgress);
+  const { link, plan, digest } = await followLink(archive, name);
+  await rebuildStore({ env, place: archive, plan, directory, onProgress });
+  await withEngine(env, directory, (engine) => beginNewHistory(env, engine, link));
+  const reached = await withEngine(env, directory, (engine) => replayNewSegments(archive, timeline, engine, { position: { index } }));
+  if (reached < index)
+    throw new ServerError(
+      'corrupt',
+      `${archive.titleOf(name)} needs the entries ${reached + 1} to ${index} of its timeline: put them back`,
+    );
+  return { digest };
 }
 
 /**

@@ -69,7 +69,7 @@ for (const takesWrites of [false, true])
 test('a store that restores itself removes its earlier runs, and one that has failed at its start', async () => {
   const t = new BackupFixture();
   await deploy(t, 'n0', true);
-  const full = t.intercepted((call, name) => call !== 'get' && name.endsWith('/files') && Promise.reject(new Error('full')));
+  const full = t.intercepted((call, name) => call !== 'get' && name.endsWith('/link') && Promise.reject(new Error('full')));
   await assert.rejects(deploy(t, 'failed', true, { place: full }), /full/);
   await deploy(t, 'n1', true);
   await t.put('a');

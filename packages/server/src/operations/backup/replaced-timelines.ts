@@ -5,10 +5,10 @@
 // clock. That alone would not be safe, but it spares a cluster that is idle and still running.
 import { SHARED_TIMELINE } from '../../data-dir/timeline-record.ts';
 import type { Archive } from './archive.ts';
-import { listAllBaseBackups } from './catalog.ts';
+import { listAllBaseBackups, listBaseBackups } from './catalog.ts';
 import { unlessUnreadable } from './log-shipper.ts';
 import { prefetch } from './prefetch.ts';
-import { removeTimeline } from './retention.ts';
+import { pruneTimeline, removeTimeline } from './retention.ts';
 import { type Head, readHead } from './timeline-head.ts';
 import { isSuperseded, readTimeline, timelineIds } from './timelines.ts';
 
@@ -30,10 +30,16 @@ export async function pruneReplacedTimelines(archive: Archive, own: Headed, keep
   const lineage = new Set([own]);
   const kept = new Set<string | undefined>();
   let ageMs = 0;
-  for (const { head } of lineage) {
+  for (const { id, head } of lineage) {
+    const endsWithinPeriod = ageMs < keepMs;
     ageMs += head?.clockMs ?? 0;
-    if (ageMs < keepMs) for (const id of [head?.parent?.id, ...Object.keys(head?.follows ?? {})]) kept.add(id);
-    const parent = others.find(({ id }) => id === head?.parent?.id);
+    if (endsWithinPeriod && ageMs >= keepMs && head?.run !== undefined) {
+      // The period begins in this run. If that has been fenced, it cannot remove its older part, which may hold purged data.
+      if (head.run < (own.head?.run ?? '')) await pruneTimeline(archive, id, { keepMs, clockMs: ageMs });
+      if ((await listBaseBackups(archive, id)).some(({ isLinked }) => isLinked === true)) kept.add(head.parent?.id);
+    }
+    if (ageMs < keepMs) for (const each of [head?.parent?.id, ...Object.keys(head?.follows ?? {})]) kept.add(each);
+    const parent = others.find((other) => other.id === head?.parent?.id);
     if (parent) lineage.add(parent);
   }
   if (ageMs < keepMs) return [];

@@ -51,7 +51,8 @@ export async function pruneTimeline(target: BackupPlace, timeline: string, optio
   }
   const [keptFrom, newest] = [oldestKept?.index ?? 0, complete.at(-1)?.index ?? 0];
   const remover = new Remover(archive, options.isDryRun === true);
-  for (const { name, index, isComplete } of all) if (index < (isComplete ? keptFrom : newest)) await remover.removeBase(name);
+  for (const { name, index, isComplete, isLinked = false } of all)
+    if (isLinked ? index <= keptFrom : index < (isComplete ? keptFrom : newest)) await remover.removeBase(name);
   if (keptFrom > 0)
     for (const scan of [scanLegacySegments(archive, timeline), scanSegments(archive, timeline, 0)]) {
       for await (const segment of scan) {
@@ -63,7 +64,7 @@ export async function pruneTimeline(target: BackupPlace, timeline: string, optio
 }
 
 /**
- * Removes a whole timeline. Manifests are removed first, so that a partly removed base backup never looks complete.
+ * Removes a whole timeline. Links and manifests are removed first, so that a partly removed base backup never looks complete.
  */
 export async function removeTimeline(target: BackupPlace, timeline: string, isDryRun = false): Promise<Pruned> {
   const archive = new Archive(target);
@@ -85,7 +86,7 @@ export async function removeTimeline(target: BackupPlace, timeline: string, isDr
   return remover.finish();
 }
 
-/** Removes the base backups that have no manifest. With `keepsLast`, the newest stays, because a former leader may be writing it. */
+/** Removes the base backups that have neither a manifest nor a link. With `keepsLast`, the newest stays, because a former leader may be writing it. */
 export async function removeUnfinishedBases(archive: Archive, timeline: string, keepsLast: boolean): Promise<void> {
   const unfinished = (await listAllBaseBackups(archive, timeline)).filter(({ isComplete }) => !isComplete);
   const remover = new Remover(archive, false);
@@ -106,6 +107,7 @@ class Remover {
 
   async removeBase(name: string): Promise<void> {
     const objects = await this.#archive.list(`${name}/`);
+    if (!this.#isDryRun && objects.some((each) => each.name === `${name}/link`)) await this.#archive.remove(`${name}/link`);
     if (!this.#isDryRun) await this.#archive.remove(`${name}/files`);
     for (const object of objects) await this.add(object);
   }

@@ -74,11 +74,12 @@ export async function holdsClaim(archive: Archive, run: string): Promise<boolean
   return highest !== undefined;
 }
 
-/** Writes the claim of `run` again if the target has lost it. Throws `ReplacedError`. */
-export async function renewClaim(archive: Archive, run: string): Promise<void> {
-  if (await holdsClaim(archive, run)) return;
+/** Writes the claim of `run` again if the target has lost it, and resolves to whether it had. Throws `ReplacedError`. */
+export async function renewClaim(archive: Archive, run: string): Promise<boolean> {
+  if (await holdsClaim(archive, run)) return false;
   if ((await listTimelines(archive)).some(({ head }) => (head?.run ?? '') > run)) throw new ReplacedError(archive);
   await archive.write(`runs/${run}`, EMPTY);
+  return true;
 }
 
 /** A run does this before it serves. It is the sign for which an idle predecessor watches. */

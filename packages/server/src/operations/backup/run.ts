@@ -1,8 +1,9 @@
 // The run of a sole member that restores itself, which lasts from its start until it stops or a later start replaces it.
 //
-// Such a member cannot count on its disk. Before it serves anybody, its run fences the earlier ones (`run-claims.ts`) and has the
-// whole store uploaded. From then on, the run uploads each write that waits at the gate (`apply-gate.ts`), and checks the fence.
-// Base backups, heads and repairs remain the work of the backup's rounds (`continuous-backup.ts`).
+// Such a member cannot count on its disk. Before it serves anybody, its run fences the earlier ones (`run-claims.ts`) and has a
+// base backup written, or linked (`base-link.ts`). From then on, the run uploads each write that waits at the gate
+// (`apply-gate.ts`), and checks the fence. Base backups, heads and repairs remain the work of the backup's rounds
+// (`continuous-backup.ts`).
 import { messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import type { Store } from '@distrokv/mvcc';
@@ -17,19 +18,27 @@ import { type TimelineRecord, timelineOf } from '../../data-dir/timeline-record.
 import { ancestryOf, ancestryOnLeaving } from './ancestry.ts';
 import { ApplyGate } from './apply-gate.ts';
 import type { Archive } from './archive.ts';
+import type { BaseLink } from './base-link.ts';
 import { StaleDirectoryError, checkDirectory, isUnused, ranElsewhere, seedOf } from './check-directory.ts';
 import { RefusedTargetError } from './check-target.ts';
 import type { LogShipper, LogShipperOptions } from './log-shipper.ts';
-import { ReplacedError, claimRun, holdsClaim, isClaimGone, removeEarlierClaims, retryAfterClaim } from './run-claims.ts';
+import { ReplacedError, claimRun, holdsClaim, isClaimGone, removeEarlierClaims, renewClaim, retryAfterClaim } from './run-claims.ts';
 import type { Timeline } from './timelines.ts';
+
+/** The result of the restore at a start. */
+export interface Restored {
+  /** What it has listed after its claim. */
+  readonly timelines: readonly Timeline[];
+  /** Returns the link for the first base backup, if that may have one. Later calls return undefined. */
+  takeLink(): BaseLink | undefined;
+}
 
 export interface RunOptions {
   readonly env: Env;
   readonly logger: Logger;
   readonly settings: BackupSettings;
   readonly dataDirectory: string;
-  /** What the restore at this start has listed. */
-  readonly knownTimelines?: readonly Timeline[] | undefined;
+  readonly restored?: Restored | undefined;
   readonly terms?: Terms | undefined;
   readonly store: Store;
   readonly log: RaftLog;
@@ -66,7 +75,7 @@ export class Run {
   constructor(options: RunOptions, rounds: Rounds) {
     this.#options = options;
     this.#rounds = rounds;
-    this.#knownTimelines = options.knownTimelines;
+    this.#knownTimelines = options.restored?.timelines;
   }
 
   /** Undefined until the run has its claim. No round may write to the target before that. */
@@ -101,7 +110,7 @@ export class Run {
   }
 
   /**
-   * Fences the earlier runs, and uploads all that the store has. Throws `StaleDirectoryError`, `ReplacedError`, or
+   * Fences the earlier runs, and makes all that the store has restorable. Throws `StaleDirectoryError`, `ReplacedError`, or
    * `RefusedTargetError`, which includes a target that fails.
    */
   async begin(): Promise<void> {
@@ -114,7 +123,7 @@ export class Run {
       const hasClaimed = continued === undefined || settings.isRestored === true;
       if (hasClaimed && (await hasMarker(env.fs, dataDirectory, 'SUPERSEDED'))) await removeMarkers(env.fs, dataDirectory, 'SUPERSEDED');
       this.#name = run;
-      logger.info('uploading the store before it serves', { to: settings.place.title, run });
+      logger.info('beginning a run: the store serves once its backup is complete', { to: settings.place.title, run });
       await (hasClaimed ? retryAfterClaim(env, () => this.#uploadStore(run)) : this.#uploadStore(run));
     } catch (cause) {
       if (cause instanceof RefusedTargetError || cause instanceof StaleDirectoryError || cause instanceof ReplacedError) throw cause;
@@ -154,6 +163,12 @@ export class Run {
         ...ancestry,
       });
     return run;
+  }
+
+  /** Precedes each attachment to the timeline. Resolves to a link if this is the first, and the target has not been emptied. */
+  async renewClaim(archive: Archive): Promise<BaseLink | undefined> {
+    const link = this.#options.restored?.takeLink();
+    return this.#name === undefined || (await renewClaim(archive, this.#name)) ? undefined : link;
   }
 
   /** See `ReplicaOptions.beforeApply`. */

@@ -7,7 +7,7 @@ import { type NewMemberOptions, planMember } from '../../data-dir/new-member.ts'
 import { ServerError } from '../../common/errors.ts';
 import { checkNotMigration } from '../../data-dir/foreign-files.ts';
 import { Archive, KeyMismatchError, MissingObjectError } from './archive.ts';
-import { fetchBaseBackup } from './verify-base-backup.ts';
+import { stageBaseBackup } from './rebuild.ts';
 import { type Segment, listBaseBackups, listSuccessors, contiguousSegments, segmentsAfter } from './catalog.ts';
 import { unlessUnreadable } from './log-shipper.ts';
 import { type Head, endOf, readHead } from './timeline-head.ts';
@@ -260,7 +260,13 @@ class Standby implements FollowedSource<LogReplayer> {
       if (base.index <= index || clock.monotonicMs() < (this.#retryAtMs.get(base.name) ?? -Infinity)) continue;
       try {
         await this.#follower.replaceStore(
-          (directory) => fetchBaseBackup(this.#env, this.#archive, { base: base.name, directory }, async (done) => onProgress(done)),
+          (directory) =>
+            stageBaseBackup(
+              { env: this.#env, directory, onProgress: async (done) => onProgress(done) },
+              this.#archive,
+              this.#timeline,
+              base,
+            ),
           (engine, { digest }) => this.resume(engine, digest, base.timeMs),
         );
         return true;

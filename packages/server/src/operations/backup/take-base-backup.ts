@@ -45,8 +45,9 @@ export async function takeBaseBackup(
     const { appliedIndex: index, revision } = await readCheckpointState(env, directory);
     const name = baseBackupName(timeline, { index, revision, timeMs });
     const job = { base: name, directory, metadata: { clockMs, digest: digestAt(log, index) } };
-    const bytes = await uploadCheckpoint({ env, hurried, isEmbedded, signal }, archive, job);
-    return { name, index, revision, timeMs, bytes, keyId: archive.keyId, clockMs };
+    const base = { name, index, revision, timeMs, keyId: archive.keyId, clockMs };
+    await shipper.linkBase(base);
+    return { ...base, bytes: await uploadCheckpoint({ env, hurried, isEmbedded, signal }, archive, job) };
   } finally {
     await discardCheckpoint(env.fs, logger, directory);
   }

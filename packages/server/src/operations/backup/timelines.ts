@@ -68,16 +68,37 @@ export async function timelineIds(archive: Archive): Promise<string[]> {
 export async function listTimelines(target: BackupPlace, known: readonly Timeline[] = []): Promise<Timeline[]> {
   const archive = new Archive(target);
   const ids = new Set(await timelineIds(archive));
-  const runs = known.filter(({ id, head }) => ids.has(id) && head?.run !== undefined);
-  const timelines = runs.filter((each) => isSuperseded(each, runs));
-  for (const { id } of timelines) ids.delete(id);
-  for await (const timeline of prefetch([...ids], { count: archive.concurrency }, (id) => readTimeline(archive, id)))
+  const runs = known.flatMap(({ id, head }) => (ids.has(id) && head?.run) || []);
+  return readTimelines(archive, ids, known, runs.sort().at(-1));
+}
+
+/** A timeline that is being begun. If it belongs to a `run`, that has listed the `known` timelines after its claim. */
+export interface NewTimeline {
+  readonly id: string;
+  readonly run: string | undefined;
+  readonly known: readonly Timeline[] | undefined;
+}
+
+async function listOtherTimelines(archive: Archive, { id, run, known = [] }: NewTimeline): Promise<Timeline[]> {
+  return readTimelines(archive, new Set(await timelineIds(archive)).difference(new Set([id])), known, run);
+}
+
+/** The timelines of the runs below `fence` are taken from `known`. */
+async function readTimelines(archive: Archive, ids: ReadonlySet<string>, known: readonly Timeline[], fence = ''): Promise<Timeline[]> {
+  const timelines = known.filter(({ id, head }) => ids.has(id) && head?.run !== undefined && head.run < fence);
+  const unknown = ids.difference(new Set(timelines.map(({ id }) => id)));
+  for await (const timeline of prefetch(unknown, { count: archive.concurrency }, (id) => readTimeline(archive, id)))
     if (timeline) timelines.push(timeline);
   return timelines.sort((a, b) => a.first.timeMs - b.first.timeMs);
 }
 
 export function highestRevision(timelines: readonly Timeline[]): number {
   return timelines.reduce((highest, { end }) => Math.max(highest, end.revision), 0);
+}
+
+/** Returns the end of a run's log if that lies beyond its head. The revision there may be higher than `end.revision`. */
+export function indexBeyondHead({ head, end }: Timeline): number | undefined {
+  return head?.run !== undefined && end.index > endOf(head).index ? end.index : undefined;
 }
 
 /** Resolves to undefined if the timeline has no complete base backup. */
@@ -139,13 +160,12 @@ function gapsBetween(ranges: Timeline['gaps']): Timeline['gaps'] {
 /** Returns what the head of a new timeline records of its parent, and of the parent's other descendants. */
 export async function relatedTimelines(
   archive: Archive,
-  id: string,
+  own: NewTimeline,
   parent: string | undefined,
   restoresItself = false,
-  known?: readonly Timeline[],
 ): Promise<Pick<Head, 'follows' | 'followsRevision'>> {
-  if (parent === undefined || parent === id) return { follows: {} };
-  const timelines = (await listTimelines(archive, known)).filter((timeline) => timeline.id !== id);
+  if (parent === undefined || parent === own.id) return { follows: {} };
+  const timelines = await listOtherTimelines(archive, own);
   const family = new Set([parent]);
   // Clusters that merely shared the legacy directory are not related.
   if (parent !== SHARED_TIMELINE)
@@ -178,12 +198,12 @@ export function isSuperseded(
   });
 }
 
-/** Leaves the markers of the timeline `id`, which must have a complete base backup. */
-export async function markPredecessors(archive: Archive, id: string, known?: readonly Timeline[]): Promise<void> {
+/** Leaves the markers of the timeline `own`, which must have a complete base backup. */
+export async function markPredecessors(archive: Archive, own: NewTimeline): Promise<void> {
   try {
-    const others = (await listTimelines(archive, known)).filter((timeline) => timeline.id !== id);
+    const others = await listOtherTimelines(archive, own);
     for (const other of others)
-      if (!isSuperseded(other, others)) await archive.write(successorMarkerName(other.id, id, other.end.revision), EMPTY);
+      if (!isSuperseded(other, others)) await archive.write(successorMarkerName(other.id, own.id, other.end.revision), EMPTY);
   } catch (error) {
     // A timeline that belongs to another user, or has been made read-only, must not stop this one.
     if (!(error instanceof FsError) || error.code !== 'permission') throw error;
@@ -228,7 +248,7 @@ export async function chooseAmong(archive: Archive, timelines: readonly Timeline
   const outlasting = started.filter((timeline) => !current.includes(timeline) && current.every((each) => hasOutlasted(timeline, each)));
   const candidates = covering.length > 0 ? covering : [...current, ...outlasting];
   if (candidates.length === 1) return (candidates[0] as Timeline).id;
-  // Up to version 0.9, the deployments of such a store could overlap. The one that lasted longest has served its users since.
+  // Only a version that reads no claims leaves several of these. It would take the same one, and nobody is there to choose at a start.
   if (covering.length === 0 && candidates.length > 0 && candidates.every(({ head }) => head?.restoresItself === true))
     return candidates.reduce((latest, each) => (each.end.timeMs > latest.end.timeMs ? each : latest)).id;
   throw new AmbiguityError(archive, candidates, 'choose one', '--timeline');
