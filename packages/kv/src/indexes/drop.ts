@@ -1,7 +1,7 @@
 // Deletes the entries of the indexes that a definition lists as `dropping`. It needs none of their functions.
 //
-// An index is deleted in pages rather than as one range. A watcher gets a revision in one response, and the store writes a
-// tombstone for each key in any case, so one range would save little and make both the response and the work unbounded.
+// An index is deleted in pages, although one range delete costs about half as much. That would be one revision of unbounded size,
+// which a watcher gets in one response, and which a history compaction would have to finish while it holds up the log.
 import type { Call } from '../call.ts';
 import { prefixRange, successor } from '../key-range.ts';
 import type { Write } from '../spaces/commit.ts';
