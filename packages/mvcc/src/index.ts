@@ -28,7 +28,7 @@ export { ACCESS_PARTS, accessDigest, lockAccess, mayBeIn, partsIn, salvageState,
 export * from './errors.ts';
 export { LEVEL, LEVELS, OWN_LEVEL } from './feature-levels.ts';
 export { MAX_RANGE_BYTES, keyValueBytes, responseTooLarge } from './response-size-limit.ts';
-export { type RangeChunks, type RangeResult, type RoomCheck, isInKeyOrder } from './read/range.ts';
+export { type RangeChunks, type RangeHints, type RangeResult, type RoomCheck, isInKeyOrder } from './read/range.ts';
 export type { Membership } from './storage/cluster.ts';
 export { PREFETCHES_AT_ONCE, type Prefetch, allOf } from './storage/prefetch.ts';
 export { decodeSkips, encodeSkips } from './storage/skipped-revisions.ts';

@@ -46,10 +46,10 @@ export function poolOptions(own: Signature = {}, ...required: string[]): Check {
 
 /** Checks the options of a unary call. The typed API sets the internal ones, also on a client that it was given. */
 function requiredCall<O extends api.CallOptions>(
-  own: Checks<Omit<O, keyof api.CallOptions | 'keyContains'>>,
+  own: Checks<Omit<O, keyof api.CallOptions | 'keyContains' | 'jobGroup'>>,
   ...required: string[]
 ): Check {
-  const internal = ['isExactlyOnce', 'pipeline', 'position', 'waitsOutOutages', 'keyContains'];
+  const internal = ['isExactlyOnce', 'pipeline', 'position', 'waitsOutOutages', 'keyContains', 'jobGroup'];
   return is.options({ ...own, signal, timeoutMs: number }, { required, internal });
 }
 

@@ -71,6 +71,14 @@ export interface RangeHints {
   readonly skipsCount?: boolean;
   /** With `skipsCount`, a scan in the order of the keys may leave out those that lack these bytes, and may end before the limit. */
   readonly keyContains?: Uint8Array | undefined;
+  /** With `skipsCount`, such a scan may also leave out the keys of a queue that belong to other groups of jobs. */
+  readonly jobGroup?: JobGroupHint | undefined;
+}
+
+export interface JobGroupHint {
+  /** The length of the queue's folder, with which the request's key begins. */
+  readonly folderBytes: number;
+  readonly name: Uint8Array;
 }
 
 /**

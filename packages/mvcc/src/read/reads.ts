@@ -13,6 +13,7 @@ import { StoreError } from '../errors.ts';
 import type { Deletions } from '../apply/deletions.ts';
 import type { Span } from '../auth/allowed-keys.ts';
 import { type CompareContext, scanCompares } from '../compare.ts';
+import type { GroupIndexes } from '../job-groups/group-indexes.ts';
 import { keyRange } from '../key-range.ts';
 import { rangesOfTxn } from '../txn-parts.ts';
 import { type StoreHash, hashStore } from '../hash/store-hash.ts';
@@ -69,6 +70,7 @@ export interface ReadsOptions {
   readonly history: History;
   readonly turnover: Turnover;
   readonly unleased: UnleasedRanges;
+  readonly jobGroups: GroupIndexes;
   readonly retention: Retention;
   readonly deletions: Deletions;
   /** The store's live state object. */
@@ -204,7 +206,9 @@ export class Reads {
     const at = request.revision > 0 ? revision(request.revision) : this.#state.revision;
     const { summaries, segments, gaps } = this.#caches;
     const options = { at, summaries, segments, gaps, nonBlocking: true, sizeLimit: this.newSizeLimit(), hasRoom, valueMemory, hints };
-    const steps = this.#pin(rangeSteps(this.#kv, request, options), this.waitForRange(request, at));
+    const group = hints.skipsCount === true ? hints.jobGroup : undefined;
+    const read = group === undefined ? rangeSteps(this.#kv, request, options) : this.#options.jobGroups.search(request, group, options);
+    const steps = this.#pin(read, this.waitForRange(request, at));
     // The header carries the revision that was current at the call, whichever revision was read. With a later one, a
     // client that starts a watch from the header's revision would miss the changes in between.
     const headerRevision = this.#state.revision;

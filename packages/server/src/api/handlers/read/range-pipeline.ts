@@ -10,7 +10,7 @@
 // single key.
 import { Histogram, exponentialBounds } from '@distrokv/base';
 import type { ChunkedResponse, EncodedMessage, ServerCall } from '@distrokv/grpc';
-import { type RoomCheck, StoreLimitError, isInKeyOrder } from '@distrokv/mvcc';
+import { type RangeHints, type RoomCheck, StoreLimitError, isInKeyOrder } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { type ServiceContext, header } from '../context.ts';
 import type { AdmissionController } from '../../../admission/controller.ts';
@@ -30,6 +30,10 @@ const MAX_ENCODED_BYTES = 4 << 20;
 
 /** A caller in this process decodes its values on the same event loop, which takes longer than encoding them would. */
 const LOCAL_COST_FACTOR = 4;
+
+const NO_HINTS: RangeHints = {};
+/** The length of a queue's folder, and the name of a group in hexadecimal. */
+const JOB_GROUP = /^(\d{1,4}),((?:[0-9a-f]{2})+)$/;
 
 /** A range response as an object, as bytes that are already encoded, or as a stream of chunks. */
 type RangeReply = pb.RangeResponse | EncodedMessage | ChunkedResponse;
@@ -114,10 +118,7 @@ export class RangePipeline {
     const { env, store } = this.#context;
     const startedMs = env.clock.monotonicMs();
     try {
-      const skipsCount = request.limit > 0 && call.metadata.get('count') === 'none';
-      const text = skipsCount ? call.metadata.get('key-contains') : undefined;
-      const hints = { skipsCount, keyContains: text === undefined ? undefined : Buffer.from(text, 'hex') };
-      const { steps, toResponse } = store.reads.rangeSteps(request, hasRoom, arena, hints);
+      const { steps, toResponse } = store.reads.rangeSteps(request, hasRoom, arena, hintsOf(request, call));
       const result = this.#admission.run(steps, call);
       if (!(result instanceof Promise)) return this.#succeeded(toResponse(result), startedMs);
       return result.then(
@@ -170,6 +171,18 @@ export class RangePipeline {
     arena?.release();
     return encoded;
   }
+}
+
+/** A malformed hint is ignored. */
+function hintsOf({ limit }: pb.RangeRequest, { metadata }: ServerCall): RangeHints {
+  if (limit <= 0 || metadata.get('count') !== 'none') return NO_HINTS;
+  const text = metadata.get('key-contains');
+  const [, folderBytes, name] = JOB_GROUP.exec(metadata.get('job-group') ?? '') ?? [];
+  return {
+    skipsCount: true,
+    keyContains: text === undefined ? undefined : Buffer.from(text, 'hex'),
+    jobGroup: name === undefined ? undefined : { folderBytes: Number(folderBytes), name: Buffer.from(name, 'hex') },
+  };
 }
 
 /**
