@@ -1,5 +1,5 @@
 // Reads what the store holds about one job of a queue, derives the job's state from that, and cancels the job or makes it due.
-import { parseJson, utf8 } from '@distrokv/base';
+import { equalBytes, parseJson, utf8 } from '@distrokv/base';
 import { type JobCounts, type QueueChange, type QueueSwap, type QueueWriter, stepPosition } from './queue-control.ts';
 import { DEFAULT_LANE, type JobKey, type QueueKeys, REQUEUED_TURN, isStepLane, priorityLane, priorityOf } from './queue-keys.ts';
 import { isOfNestedQueue } from './queue-nesting.ts';
@@ -22,8 +22,14 @@ export type QueueState = Exclude<keyof JobCounts, 'paused'>;
 export interface QueueSource<P extends QueuePair> {
   readonly read: QueueReader;
   get(key: Uint8Array, revision: number): Promise<P | undefined>;
-  /** Reads several keys in one transaction, and also returns the store's current revision. */
-  getAll(keys: readonly Uint8Array[], revision: number): Promise<{ readonly revision: number; readonly pairs: readonly (P | undefined)[] }>;
+  /** Reads several keys in one transaction, and also returns the store's current revision. With `keysOnly`, it may omit values. */
+  getAll(
+    keys: readonly Uint8Array[],
+    revision: number,
+    options?: { readonly keysOnly: boolean },
+  ): Promise<{ readonly revision: number; readonly pairs: readonly (P | undefined)[] }>;
+  /** Whether `getAll` has failed in a way that fewer keys may avoid. */
+  isOverLimit(error: unknown): boolean;
 }
 
 /** The keys of a job at one revision. */
@@ -98,6 +104,44 @@ export async function readJob<P extends QueuePair>(
   if (todo === undefined && dead === undefined && (tries !== undefined || RELEASED_ID.test(id)))
     todo = await readTodo(await scanFor(keys, id, (range, options) => source.read(range, { ...options, revision })));
   return { id, revision, todo, withSteps, job, busy, tries, error, dead, reason, result };
+}
+
+/** Like `readJob` with one request for several jobs, whose keys a listing has seen at `revision`, and which have no claim there. */
+export async function readUnclaimedJobs<P extends QueuePair>(
+  keys: QueueKeys,
+  source: QueueSource<P>,
+  jobs: readonly JobKey[],
+  revision: number,
+): Promise<JobPairs<P>[]> {
+  const keysOf = ({ id, key }: JobKey): Uint8Array[] => [key, keys.of('job', id), keys.of('tries', id), keys.of('error', id)];
+  const pairs = await readPairs(source, jobs.flatMap(keysOf), revision);
+  const others = { busy: undefined, dead: undefined, reason: undefined, result: undefined };
+  const reads = jobs.map(async (place, i): Promise<JobPairs<P>> => {
+    const { id, lane } = place;
+    const [pair, job, tries, error] = pairs.slice(4 * i, 4 * i + 4);
+    // The key can be a leftover, such as that of an interrupted move. The job is then where its index entry says.
+    const isJob = job === undefined ? !isStepLane(lane) : equalBytes(job.value, keys.formatPosition(place));
+    if (pair === undefined || !isJob) return readJob(keys, source, id, { seenAt: place, at: revision });
+    return { id, revision, todo: { ...place, ...pair }, withSteps: isStepLane(lane) ? place : undefined, job, tries, error, ...others };
+  });
+  return Promise.all(reads);
+}
+
+/** Reads keys at a past revision in one transaction, or in several if the server limits their operations or their responses. */
+export async function readPairs<P extends QueuePair>(
+  source: QueueSource<P>,
+  keys: readonly Uint8Array[],
+  revision: number,
+  keysOnly = false,
+): Promise<readonly (P | undefined)[]> {
+  try {
+    return (await source.getAll(keys, revision, { keysOnly })).pairs;
+  } catch (error) {
+    if (keys.length === 1 || !source.isOverLimit(error)) throw error;
+    const half = Math.ceil(keys.length / 2);
+    const first = await readPairs(source, keys.slice(0, half), revision, keysOnly);
+    return [...first, ...(await readPairs(source, keys.slice(half), revision, keysOnly))];
+  }
 }
 
 async function scanFor(keys: QueueKeys, id: string, read: QueueReader): Promise<JobKey | undefined> {

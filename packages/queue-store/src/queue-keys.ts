@@ -114,6 +114,8 @@ export class QueueKeys {
   readonly paused: Uint8Array;
   /** The current window of the queue's rate limit. */
   readonly window: Uint8Array;
+  /** The length of `NAME/todo/`. */
+  readonly todoPrefixBytes: number;
   readonly #todoPrefix: string;
 
   constructor(name: string, hasSteps = false) {
@@ -122,6 +124,7 @@ export class QueueKeys {
     this.paused = utf8(`${name}/paused`);
     this.window = utf8(`${name}/window`);
     this.#todoPrefix = `${name}/todo/`;
+    this.todoPrefixBytes = utf8(this.#todoPrefix).length;
   }
 
   of(folder: Folder, id: string): Uint8Array {

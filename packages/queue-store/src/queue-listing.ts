@@ -1,17 +1,26 @@
 // Lists the jobs of a queue by state and by group, counts those of a group, and finds the one that has waited longest.
 //
 // A state is a few ranges of keys: a part of each lane, or one folder. A listing reads their keys in pages, and looks up each
-// job that may belong to it. Groups have no index, so a search by group has the server pass over the keys of all grouped jobs, or
-// reads the reasons of all dead jobs, and keeps only one page of them in memory.
+// job that may belong to it. A search by group reads the same ranges, with a hint that lets a member answer from its index of
+// groups. A server without one, such as etcd, returns the keys of all groups, so the search checks each.
 import { EMPTY, compareBytes, concatBytes, utf8 } from '@distrokv/base';
 import { type JobCounts, REASON_PAGES, findLanes } from './queue-control.ts';
-import { type JobPairs, type JobReport, type QueueSource, type QueueState, readJob, reportOf, unfinishedState } from './queue-jobs.ts';
-import { type DeadFolder, type JobKey, type KeyRange, type QueueKeys, groupInKey, priorityOf } from './queue-keys.ts';
-import { idsInFolder } from './queue-nesting.ts';
-import { type PageSizes, type QueuePair, type QueueReader, rangePages, readerAtOneRevision } from './queue-reading.ts';
+import {
+  type JobPairs,
+  type JobReport,
+  type QueueSource,
+  type QueueState,
+  readJob,
+  readPairs,
+  readUnclaimedJobs,
+  reportOf,
+  unfinishedState,
+} from './queue-jobs.ts';
+import { type DeadFolder, type JobKey, type KeyRange, type QueueKeys, priorityOf } from './queue-keys.ts';
+import { type PageSizes, type QueuePair, type QueueReader, groupInLane, rangePages, readerAtOneRevision } from './queue-reading.ts';
 import { readFailure } from './queue-records.ts';
 
-/** A listing looks up this many jobs concurrently. */
+/** A listing looks up this many jobs at once. At four keys each, they fit in a transaction of the default size. */
 const LOOKUP_BATCH = 32;
 /** No text in UTF-8 has this byte. */
 const AFTER_ALL_IDS = Uint8Array.of(0xfe);
@@ -34,11 +43,18 @@ export interface ListedJob extends JobReport {
 /** Returns the lanes of the queue, as `findLanes` does. */
 export type LaneFinder = (read: QueueReader) => Promise<string[]>;
 
+/** A job that may belong to a listing. `seenAt` is its key, if it was found in a lane. */
+interface Candidate {
+  readonly id: string;
+  readonly seenAt?: JobKey;
+}
+
 /** What a listing reads through: either the current state for each request, or one revision. */
 export interface QueueScan {
   readonly read: QueueReader;
   readonly findLanes: LaneFinder;
-  find(id: string, seenAt: JobKey | undefined): Promise<JobPairs<QueuePair>>;
+  /** Looks up each of the candidates. */
+  find(candidates: readonly Candidate[]): Promise<JobPairs<QueuePair>[]>;
   nowMs(): number;
   /** The IDs of jobs that are known to be in another state, and need no lookup. */
   readonly skipped?: ReadonlySet<string> | undefined;
@@ -51,7 +67,7 @@ interface Section {
   readonly rank: Uint8Array;
   readonly sizes: PageSizes;
   /** Returns the job that a pair stands for, unless it is plain that the job does not belong to the listing. */
-  candidate(pair: QueuePair): { readonly id: string; readonly seenAt?: JobKey } | undefined;
+  candidate(pair: QueuePair): Candidate | undefined;
 }
 
 export async function* scanJobs(keys: QueueKeys, scan: QueueScan, query: JobQuery): AsyncGenerator<ListedJob, void, undefined> {
@@ -69,10 +85,9 @@ export async function* scanJobs(keys: QueueKeys, scan: QueueScan, query: JobQuer
       while (candidates.length > 0 && remaining > 0) {
         // Only its lookup tells the group of a running job.
         const batch = candidates.splice(0, Math.min(state === 'running' && group !== undefined ? Infinity : remaining, LOOKUP_BATCH));
-        for (const { key, pairs } of await Promise.all(
-          batch.map(async (job) => ({ ...job, pairs: await scan.find(job.id, job.seenAt) })),
-        )) {
-          const job = reportOf(pairs, scan.nowMs());
+        const found = await scan.find(batch);
+        for (const [i, { key }] of batch.entries()) {
+          const job = reportOf(found[i] as JobPairs<QueuePair>, scan.nowMs());
           if (job?.state !== state || (group !== undefined && job.group !== group)) continue;
           yield { ...job, place: concatBytes([section.rank, key.subarray(section.prefix.length)]) };
           if (--remaining === 0) return;
@@ -97,7 +112,7 @@ async function sectionsOf(keys: QueueKeys, scan: QueueScan, { state, group, limi
       prefix: keys.range('todo').key,
       // A lane's priority has at most three digits, so the rank has four.
       rank: utf8(`${2000 - priorityOf(lane)}`),
-      sizes: group === undefined ? sizes : { ...sizes, ...groupPages(group) },
+      sizes: group === undefined ? sizes : { ...sizes, ...groupPages(keys, lane, group) },
       candidate({ key }) {
         const seenAt = keys.readTodo(key);
         return seenAt && (group === undefined || seenAt.group?.name === group) ? { id: seenAt.id, seenAt } : undefined;
@@ -106,8 +121,8 @@ async function sectionsOf(keys: QueueKeys, scan: QueueScan, { state, group, limi
 }
 
 /** etcd returns the keys of all groups, and counts the rest of the range for each page, so a search takes large ones. */
-function groupPages(group: string): PageSizes {
-  return { mostKeys: 10_000, keyContains: groupInKey(group) };
+function groupPages(keys: QueueKeys, lane: string, group: string): PageSizes {
+  return { mostKeys: 10_000, ...groupInLane(keys, lane, group) };
 }
 
 function folderSection(keys: QueueKeys, folder: 'busy' | DeadFolder | 'reason'): Omit<Section, 'sizes'> {
@@ -119,7 +134,8 @@ function folderSection(keys: QueueKeys, folder: 'busy' | DeadFolder | 'reason'):
 /** Only its reason tells the group of a dead job. */
 function reasonsOf(keys: QueueKeys, group: string): Section {
   const all = folderSection(keys, 'reason');
-  return { ...all, sizes: REASON_PAGES, candidate: (pair) => (readFailure(pair)?.group === group ? all.candidate(pair) : undefined) };
+  const sizes = { ...REASON_PAGES, jobGroup: { folderBytes: all.prefix.length, name: group } };
+  return { ...all, sizes, candidate: (pair) => (readFailure(pair)?.group === group ? all.candidate(pair) : undefined) };
 }
 
 /** Returns the keys of a section whose places are within the query's bounds, or undefined if there can be none. */
@@ -144,15 +160,18 @@ export async function readJobPage(
 ): Promise<{ readonly jobs: ListedJob[]; readonly revision: number }> {
   const { read, revision } = await readerAtOneRevision(keys, source.read);
   const nowMs = clockMs();
-  // A running job keeps its key at the start of its lane.
-  const skipped = query.state === 'waiting' ? await runningIds(keys, read) : undefined;
-  const scan: QueueScan = {
-    read,
-    findLanes: lanesOf,
-    find: (id, seenAt) => readJob(keys, source, id, { seenAt, at: revision }),
-    nowMs: () => nowMs,
-    skipped,
-  };
+  // A running job keeps its key in its lane. Once those are skipped, no candidate has a claim.
+  const skipped = query.state === 'waiting' || query.state === 'delayed' ? await runningIds(keys, read) : undefined;
+  const find: QueueScan['find'] = (candidates) =>
+    skipped === undefined
+      ? Promise.all(candidates.map(({ id }) => readJob(keys, source, id, { at: revision })))
+      : readUnclaimedJobs(
+          keys,
+          source,
+          candidates.map(({ seenAt }) => seenAt as JobKey),
+          revision,
+        );
+  const scan: QueueScan = { read, findLanes: lanesOf, find, nowMs: () => nowMs, skipped };
   const jobs: ListedJob[] = [];
   for await (const job of scanJobs(keys, scan, query)) jobs.push(job);
   return { jobs, revision };
@@ -166,20 +185,29 @@ async function runningIds(keys: QueueKeys, read: QueueReader): Promise<Set<strin
 }
 
 /** Like `readJobCounts`, for the jobs of one group. */
-export async function readGroupCounts(keys: QueueKeys, readLatest: QueueReader, group: string, clockMs: () => number): Promise<JobCounts> {
-  const { read, paused } = await readerAtOneRevision(keys, readLatest);
+export async function readGroupCounts(
+  keys: QueueKeys,
+  source: QueueSource<QueuePair>,
+  group: string,
+  clockMs: () => number,
+): Promise<JobCounts> {
+  const { read, revision, paused } = await readerAtOneRevision(keys, source.read);
   const nowMs = clockMs();
   const running = await runningIds(keys, read);
   const counts = { waiting: 0, delayed: 0, running: 0, dead: 0, paused };
   for (const lane of keys.groupLanes)
-    for await (const page of rangePages(read, keys.laneRange(lane), groupPages(group)))
+    for await (const page of rangePages(read, keys.laneRange(lane), groupPages(keys, lane, group)))
       for (const job of page.map(({ key }) => keys.readTodo(key)))
         if (job?.group?.name === group) counts[unfinishedState(job, running.has(job.id), nowMs)]++;
   const reasons = reasonsOf(keys, group);
   for await (const page of rangePages(read, reasons.range, reasons.sizes)) {
     // A reason outlives a dead job whose key was deleted by hand.
     const ids = page.flatMap((pair) => reasons.candidate(pair)?.id ?? []);
-    for (const folder of keys.deadFolders) counts.dead += (await idsInFolder(keys, read, folder, ids)).size;
+    while (ids.length > 0) {
+      const deadKeys = ids.splice(0, LOOKUP_BATCH).flatMap((id) => keys.deadFolders.map((folder) => keys.of(folder, id)));
+      const pairs = await readPairs(source, deadKeys, revision, true);
+      counts.dead += pairs.filter((pair) => pair !== undefined).length;
+    }
   }
   return counts;
 }

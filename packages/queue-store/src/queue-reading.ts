@@ -1,19 +1,25 @@
 // How the queue's recipes read ranges of keys, through the SDK's client or the dashboard's.
 import { EMPTY, successor } from '@distrokv/base';
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
-import type { KeyRange, QueueKeys } from './queue-keys.ts';
+import { type KeyRange, type QueueKeys, groupInKey } from './queue-keys.ts';
 
 const PAGE_KEYS = 2000;
 const DESCENDING = { by: 'key', descending: true } as const;
 
 export type QueuePair = Pick<mvccpb.KeyValue, 'key' | 'value' | 'createRevision' | 'modRevision' | 'version' | 'lease'>;
 
+/** What a reader may leave out. It may also ignore these, so its caller must check each key. */
+export interface SearchHints {
+  /** The keys that lack this text. */
+  readonly keyContains?: string;
+  /** The jobs of other groups. The range lies in a lane of groups or in `reason/`, whose prefix has the length `folderBytes`. */
+  readonly jobGroup?: { readonly folderBytes: number; readonly name: string };
+}
+
 export type QueueReader = (
   range: KeyRange,
-  options?: Partial<Pick<etcdserverpb.RangeRequest, 'revision' | 'limit' | 'keysOnly' | 'countOnly'>> & {
-    readonly sort?: typeof DESCENDING;
-    readonly keyContains?: string;
-  },
+  options?: Partial<Pick<etcdserverpb.RangeRequest, 'revision' | 'limit' | 'keysOnly' | 'countOnly'>> &
+    SearchHints & { readonly sort?: typeof DESCENDING },
 ) => Promise<{
   readonly header: { readonly revision: number } | undefined;
   readonly kvs: readonly QueuePair[];
@@ -21,14 +27,17 @@ export type QueueReader = (
   readonly count: number;
 }>;
 
-export interface PageSizes {
+export interface PageSizes extends SearchHints {
   /** The pages grow from `firstKeys` to `mostKeys`. */
   readonly firstKeys?: number;
   readonly mostKeys?: number;
   readonly keysOnly?: boolean;
   readonly isDescending?: boolean;
-  /** The reader may leave out the keys that lack this text. */
-  readonly keyContains?: string;
+}
+
+/** The hints for a search of one group in a lane. Members that have no index of groups use the text. */
+export function groupInLane(keys: QueueKeys, lane: string, name: string): SearchHints {
+  return { keyContains: groupInKey(name), jobGroup: { folderBytes: keys.todoPrefixBytes + lane.length, name } };
 }
 
 /** Yields the pairs of a range in pages, by default without their values. */

@@ -1,4 +1,5 @@
 // Finds everything that the store holds about one job, given its ID.
+import { isRefusal } from '@distrokv/client';
 import { type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import {
   type JobKey,
@@ -43,13 +44,14 @@ export function sourceOf(session: Session, options: Call, isBulk: boolean): Queu
   return {
     read: (range, more) => read(range, { ...more, skipCount: more?.limit !== undefined }),
     get: async (key, revision) => (await request(options, (call) => client.get(key, { revision, ...call }))).kvs[0],
-    async getAll(keys, revision) {
+    async getAll(keys, revision, { keysOnly } = { keysOnly: false }) {
       const success = keys.map((key): pb.RequestOp => ({
-        request: { case: 'requestRange', value: pb.RangeRequest.create({ key, revision }) },
+        request: { case: 'requestRange', value: pb.RangeRequest.create({ key, revision, keysOnly }) },
       }));
       const { header, responses } = await request(options, (call) => client.txn({ success }, { ...call, isReadOnly: true }));
       return { revision: header?.revision ?? 0, pairs: responses.map(firstKeyValue) };
     },
+    isOverLimit: (error) => error instanceof KvError && (error.code === 'too-large' || isRefusal(error.cause, 'response-too-large')),
   };
 }
 

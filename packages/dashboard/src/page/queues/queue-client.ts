@@ -28,6 +28,7 @@ import {
   requeueDeadJob,
   requeueDeadJobs,
 } from '@distrokv/queue-store';
+import { CallError } from '../call-error.ts';
 import type { Connection } from '../connection.ts';
 import { toBytes } from '../keys/bytes.ts';
 import type { KeyValue } from '../keys/store-client.ts';
@@ -70,12 +71,14 @@ export class QueueClient {
 
   /** It leaves out the values of jobs and their results, which can be large. */
   readonly #source: QueueSource<QueuePair> = {
-    read: (range, { sort, ...options } = {}) => this.#read(range, { ...options, ...(sort && { sortOrder: 'DESCEND' }) }),
+    read: (range, { sort, jobGroup: _, ...options } = {}) => this.#read(range, { ...options, ...(sort && { sortOrder: 'DESCEND' }) }),
     get: async (key, revision) => (await this.#read({ key }, { revision, keysOnly: true })).kvs[0],
     getAll: (keys, revision) => {
-      const hasValue = (key: Uint8Array): boolean => (this.#keys.idIn('dead', key) ?? this.#keys.idIn('result', key)) !== undefined;
+      const hasValue = (key: Uint8Array): boolean =>
+        (this.#keys.readTodo(key) ?? this.#keys.idIn('dead', key) ?? this.#keys.idIn('result', key)) !== undefined;
       return readKeys(this.#connection, keys, revision, hasValue);
     },
+    isOverLimit: (error) => error instanceof CallError && error.kind === 'refused',
   };
 
   constructor(connection: Connection, name: string) {
