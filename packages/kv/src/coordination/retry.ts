@@ -16,12 +16,17 @@ export function retryTransient<A>(
   attempt: () => Promise<A>,
   stopping: AbortSignal = session.closing,
 ): Promise<A> {
-  return retryWhile(isTransient, session, signal, attempt, stopping);
+  return session.keepProcessAlive(() => retryWhile(isTransient, session, signal, attempt, stopping));
+}
+
+/** Like `retryTransient`, for work that must not keep the process alive. */
+export function retryInBackground<A>(session: Session, signal: AbortSignal, attempt: () => Promise<A>): Promise<A> {
+  return retryWhile(isTransient, session, signal, attempt, session.closing);
 }
 
 /** Like `retryTransient`, for a caller who is told of a limit or a fence instead. */
 export function retryTemporary<A>(session: Session, signal: AbortSignal, attempt: () => Promise<A>): Promise<A> {
-  return retryWhile(isTemporaryFailure, session, signal, attempt, session.closing);
+  return session.keepProcessAlive(() => retryWhile(isTemporaryFailure, session, signal, attempt, session.closing));
 }
 
 async function retryWhile<A>(
@@ -37,7 +42,7 @@ async function retryWhile<A>(
     if (classifyFailure(error) === 'exhausted') warnOfNoRoom(session, error);
   };
   try {
-    return await session.keepProcessAlive(() => retry(session.env, attempt, { signal, shouldRetry, onRetry }));
+    return await retry(session.env, attempt, { signal, shouldRetry, onRetry });
   } catch (error) {
     const isAborted = signal.aborted && error instanceof Error && error.cause === signal.reason;
     throw isAborted ? asKvError(signal.reason) : asKvError(error, session.limitRemedies);

@@ -1,10 +1,14 @@
 // The one watch that all of a store's calls of `Queue.wait` on a queue share. A job that ends or moves deletes its `todo/`
 // key, so the watch asks only for those deletions, and receives no values.
+import type { Timer } from '@distrokv/env';
 import type { QueueKeys } from '@distrokv/queue-store';
 import { CancelScope } from '../cancel-scope.ts';
-import { retryTransient } from '../coordination/retry.ts';
+import { retryInBackground } from '../coordination/retry.ts';
 import { waitForChange } from '../coordination/txn-builders.ts';
 import type { Session } from '../session.ts';
+
+/** The watch outlasts its last caller by up to this time, because a new one would cost the next caller more than a short job takes. */
+const LINGER_MS = 1000;
 
 const watches = new WeakMap<Session, Map<string, JobWatch>>();
 
@@ -31,6 +35,7 @@ class JobWatch {
   readonly #waiters = new Map<string, Set<Waiter>>();
   /** Undefined until a caller has to wait. The watch reports the deletions after `revision`. */
   #running: { readonly revision: number; readonly scope: CancelScope } | undefined;
+  #lingering: Timer | undefined;
 
   constructor(session: Session, keys: QueueKeys, onUnused: () => void) {
     this.#session = session;
@@ -53,10 +58,18 @@ class JobWatch {
       [Symbol.dispose]: () => {
         if (others.delete(waiter) && others.size === 0) this.#waiters.delete(id);
         if (this.#waiters.size > 0) return;
-        this.#running?.scope.abortAfter(0);
-        this.#onUnused();
+        if (this.#running === undefined) this.#endIfUnused();
+        else this.#lingering ??= this.#session.env.timers.after(LINGER_MS, () => this.#endIfUnused());
       },
     };
+  }
+
+  #endIfUnused(): void {
+    this.#lingering?.cancel();
+    this.#lingering = undefined;
+    if (this.#waiters.size > 0) return;
+    this.#running?.scope.abortAfter(0);
+    this.#onUnused();
   }
 
   async #follow(revision: number): Promise<void> {
@@ -64,7 +77,9 @@ class JobWatch {
     using scope = new CancelScope(session.env.timers, session.closed);
     this.#running = { revision, scope };
     const { rangeEnd } = keys.range('todo');
-    const options = { rangeEnd, only: 'delete', afterRevision: revision, signal: scope.signal } as const;
+    // The next caller must not inherit a watch that waits to reconnect, perhaps to a restored store.
+    const onLost = (): void => void (this.#lingering && this.#endIfUnused());
+    const options = { rangeEnd, only: 'delete', afterRevision: revision, onLost, signal: scope.signal } as const;
     const watch = (): Promise<void> =>
       waitForChange(session.client, `${keys.name}/todo/`, options, (events) => {
         for (const { kv } of events)
@@ -72,11 +87,13 @@ class JobWatch {
         return false;
       });
     // It ends without an error if deletions that it has not seen are compacted. Every caller must then read again.
-    const end = await retryTransient(session, scope.signal, watch).then(
+    // The callers keep the process alive, and a watch without callers must not.
+    const end = await retryInBackground(session, scope.signal, watch).then(
       () => (waiter: Waiter) => waiter.resolve(),
       (error: unknown) => (waiter: Waiter) => waiter.reject(error),
     );
     this.#running = undefined;
+    if (this.#lingering !== undefined) this.#endIfUnused();
     for (const waiters of this.#waiters.values()) waiters.forEach(end);
   }
 }
