@@ -1,20 +1,32 @@
 // The unfinished jobs of one group, in the order in which they must run.
 //
 // The order is that of the create revisions of their keys, and then that of the keys. A job that has been requeued has a
-// newer key than its successors, and so has the rank 0 instead. Every worker derives the same order, whether it has read the
-// keys or has watched them appear.
+// newer key than its successors, but stays first. Every worker derives the same order, whether it has read the keys or has
+// watched them appear.
+import { fromUtf8 } from '@distrokv/base';
+import { type GroupPlace, type QueueKeys, type QueuePair, REQUEUED_TURN } from '@distrokv/queue-store';
 import { type Linked, LinkedList } from './linked-list.ts';
 
 /** A worker has one for each unfinished grouped job, so it is small. */
 export interface Member extends Linked<Member> {
   /** The job's key after `todo/`. A string takes less memory than bytes. */
   readonly suffix: string;
-  readonly rank: number;
+  /** Whether the job has been moved after an attempt. */
+  readonly isRequeued: boolean;
+  readonly createRevision: number;
   readonly modRevision: number;
 }
 
+export function memberOf(keys: QueueKeys, { key, createRevision, modRevision }: QueuePair, { turn }: GroupPlace): Member {
+  const suffix = fromUtf8(key.subarray(keys.todoPrefixBytes));
+  return { suffix, isRequeued: turn === REQUEUED_TURN, createRevision, modRevision, previous: undefined, next: undefined };
+}
+
 export function compareMembers(a: Member, b: Member): number {
-  return a.rank - b.rank || (a.suffix < b.suffix ? -1 : Number(a.suffix > b.suffix));
+  if (a.isRequeued !== b.isRequeued) return a.isRequeued ? -1 : 1;
+  // A copy of a queue does not keep the order of the revisions of requeued jobs, of which an interrupted move leaves two.
+  const byRevision = a.isRequeued ? 0 : a.createRevision - b.createRevision;
+  return byRevision || (a.suffix < b.suffix ? -1 : Number(a.suffix > b.suffix));
 }
 
 export class GroupJobs {

@@ -1,7 +1,7 @@
 // The part of a worker that frees a group from the key of a sleeping job that no longer exists.
 //
 // A claim deletes a key that the index does not name (see `job-claims.ts`). But a delayed key is not claimed until it is due, and
-// would hold up its group until then. So the group lane reports each such key that it has reason to doubt.
+// would hold up its group until then. So the group lane reports each such key that may be an orphan.
 import { retryTransient } from '../coordination/retry.ts';
 import type { Session } from '../session.ts';
 import type { JobClaims } from './job-claims.ts';
@@ -17,7 +17,7 @@ export class OrphanChecks {
   readonly #claims: JobClaims;
   readonly #signal: AbortSignal;
   readonly #wakeup: Wakeup;
-  readonly #doubted: QueuedJob[] = [];
+  readonly #unchecked: QueuedJob[] = [];
 
   constructor(session: Session, claims: JobClaims, signal: AbortSignal) {
     this.#session = session;
@@ -27,7 +27,7 @@ export class OrphanChecks {
   }
 
   add(job: QueuedJob): void {
-    this.#doubted.push(job);
+    this.#unchecked.push(job);
     this.#wakeup.notify();
   }
 
@@ -35,7 +35,7 @@ export class OrphanChecks {
   async run(): Promise<void> {
     this.#signal.addEventListener('abort', () => this.#wakeup.notify());
     while (!this.#signal.aborted) {
-      const jobs = this.#doubted.splice(-BATCH_JOBS);
+      const jobs = this.#unchecked.splice(-BATCH_JOBS);
       await (jobs.length === 0 ? this.#wakeup.wait() : Promise.all(jobs.map((job) => this.#check(job))));
     }
   }

@@ -6,6 +6,7 @@
 // - A write with `holding: job` takes effect only while that job is the oldest of its group.
 // - The acknowledged sends of one store to one group are committed in the order of their calls.
 // - The IDs that one store generates ascend, so that its dead jobs are listed in that order too.
+// - A page of one group has that group's jobs at its revision.
 // - A worker tells a cancelled handler to stop, and waits for it, before it starts another job of that group.
 //
 // The order of a group is that of the events, so it does not depend on the create revisions that workers use. The checker parses
@@ -144,4 +145,32 @@ export class GroupChecker {
 
 function fail(detail: string): never {
   throw new Violation('held', detail);
+}
+
+/** Checks the IDs on a page that holds all of a group's jobs in one state. `pairs` are the queue's at the page's revision. */
+export function checkGroupPage(
+  pairs: readonly { readonly key: string; readonly value: string }[],
+  group: string,
+  state: 'waiting' | 'dead',
+  listed: readonly string[],
+  askedMs: number,
+): void {
+  const values = new Map(pairs.map(({ key, value }) => [key, value]));
+  const valueIn = (folder: string, id: string): string | undefined => values.get(`${GROUPED_QUEUE}/${folder}/${id}`);
+  const deadPrefix = `${GROUPED_QUEUE}/dead/`;
+  const jobs = pairs.flatMap(({ key }) => {
+    if (state === 'dead') {
+      const id = key.slice(deadPrefix.length);
+      const reason = key.startsWith(deadPrefix) ? valueIn('reason', id) : undefined;
+      return reason !== undefined && (JSON.parse(reason) as { group?: string }).group === group ? [{ id, dueMs: 0 }] : [];
+    }
+    const [, name = '', id] = GROUPED_KEY.exec(key) ?? [];
+    if (id === undefined || decodeURIComponent(name) !== group || valueIn('busy', id) !== undefined) return [];
+    return [{ id, dueMs: Number(/\d{15}/.exec(key)?.[0]) }];
+  });
+  // Any other job may have become due since the page was read.
+  const required = jobs.filter(({ dueMs }) => dueMs <= askedMs).map(({ id }) => id);
+  const expected = jobs.slice(0, Math.max(required.length, listed.length)).map(({ id }) => id);
+  if (JSON.stringify(listed) !== JSON.stringify(expected))
+    fail(`the ${state} jobs of the group ${group} are [${expected.join(', ')}], but a page has [${listed.join(', ')}]`);
 }

@@ -1,12 +1,12 @@
 // The job-groups scenario. Producers with wrong clocks send jobs to a few groups, beside jobs with delays and priorities. Handlers
-// fail, postpone, time out and give up, and an operator cancels, retries, pauses and compacts. Workers crash, pause and lose
-// their network, and members fail. The seed decides on results, a rate limit and a global limit.
+// fail, postpone, time out and give up, and an operator lists, cancels, retries, pauses and compacts. Workers crash, pause
+// and lose their network, and members fail. The seed decides on results, a rate limit and a global limit.
 //
 // `checkers/job-groups.ts` follows the history. When the faults have ended, the queue must drain.
 import { fromUtf8 } from '@distrokv/base';
 import { type Client, mvccpb } from '@distrokv/client';
 import { type Job, PermanentError, PostponeError, type Queue, type WorkOptions, text } from '@distrokv/kv';
-import { GROUPED_QUEUE, GROUPED_WRITES, GroupChecker, type GroupedRun, type GroupedSend } from '../checkers/job-groups.ts';
+import { GROUPED_QUEUE, GROUPED_WRITES, GroupChecker, type GroupedRun, type GroupedSend, checkGroupPage } from '../checkers/job-groups.ts';
 import { pick, range } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
 import { type ApplicationProcess, ignoreKvError, startProcess } from '../world/application-process.ts';
@@ -68,6 +68,7 @@ class Run {
       await Promise.all([
         this.#sleepUpTo((STEPS * STEP_MS) / 2).then(() => injectFault(world, leader)),
         this.#repeat(() => this.#operate(operator)),
+        this.#repeat(() => this.#inspect(operator)),
         ...producers.map(({ process, sends }) => this.#repeat(() => this.#produce(process, sends))),
         ...workers.map((worker) => this.#repeat(async () => void (worker.process = await this.#harm(worker.process)))),
       ]);
@@ -134,6 +135,25 @@ class Run {
       await this.#sleepUpTo(STEP_MS);
       await queue.resume();
     } else await Promise.allSettled([operator.client.compact(this.#checked)]);
+  }
+
+  /** Compares a page of one group, which a member finds in its index, with the keys that the store has at the page's revision. */
+  async #inspect(operator: ApplicationProcess): Promise<void> {
+    const { random } = this.#world;
+    const group = pick(random, GROUPS);
+    const state = pick(random, ['waiting', 'dead'] as const);
+    const askedMs = operator.clock.wallMs();
+    const { items, revision } = await this.#queue(operator).list(state, { group, limit: 1000 }).page();
+    const [stored] = await Promise.allSettled([operator.client.get(`${GROUPED_QUEUE}/`, { prefix: true, revision })]);
+    if (stored.status === 'rejected') return;
+    const pairs = stored.value.kvs.map(({ key, value }) => ({ key: fromUtf8(key), value: fromUtf8(value) }));
+    checkGroupPage(
+      pairs,
+      group,
+      state,
+      items.map(({ id }) => id),
+      askedMs,
+    );
   }
 
   /** Returns the worker, or its successor. */
