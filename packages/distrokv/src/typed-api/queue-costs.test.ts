@@ -1,7 +1,7 @@
 // What the calls on a large queue cost, in requests and in keys, and what a worker does before it has read all groups.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { etcdserverpb as pb } from '@distrokv/client';
+import type { etcdserverpb as pb } from '@distrokv/client';
 import { GrpcError } from '@distrokv/grpc';
 import { PermanentError, type Queue, type Store, text } from '@distrokv/kv';
 import { type Fixture, type Interceptor, setUp } from '../test-support/store-fixture.ts';
@@ -12,7 +12,9 @@ interface Cost {
 }
 
 /** A range that skips its count reports the keys that the member has passed over. */
-async function setUpMeter(t: TestContext): Promise<Fixture & { readonly cost: Cost; costOf(call: () => Promise<unknown>): Promise<Cost> }> {
+async function setUpMeter(
+  t: TestContext,
+): Promise<Fixture & { readonly cost: Cost; readonly costOf: (call: () => Promise<unknown>) => Promise<Cost> }> {
   const cost = { requests: 0, keys: 0 };
   const fixture = await setUp(t, async (_path, send) => {
     const response = (await send()) as Partial<pb.RangeResponse & pb.TxnResponse>;

@@ -78,7 +78,9 @@ class JobWatch {
     this.#running = { revision, scope };
     const { rangeEnd } = keys.range('todo');
     // The next caller must not inherit a watch that waits to reconnect, perhaps to a restored store.
-    const onLost = (): void => void (this.#lingering && this.#endIfUnused());
+    const onLost = (): void => {
+      if (this.#lingering !== undefined) this.#endIfUnused();
+    };
     const options = { rangeEnd, only: 'delete', afterRevision: revision, onLost, signal: scope.signal } as const;
     const watch = (): Promise<void> =>
       waitForChange(session.client, `${keys.name}/todo/`, options, (events) => {

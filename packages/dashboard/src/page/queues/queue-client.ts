@@ -71,7 +71,8 @@ export class QueueClient {
 
   /** It leaves out the values of jobs and their results, which can be large. */
   readonly #source: QueueSource<QueuePair> = {
-    read: (range, { sort, jobGroup: _, ...options } = {}) => this.#read(range, { ...options, ...(sort && { sortOrder: 'DESCEND' }) }),
+    read: (range, { sort, ...options } = {}) =>
+      this.#read(range, { ...options, jobGroup: undefined, ...(sort && { sortOrder: 'DESCEND' }) }),
     get: async (key, revision) => (await this.#read({ key }, { revision, keysOnly: true })).kvs[0],
     getAll: (keys, revision) => {
       const hasValue = (key: Uint8Array): boolean =>
