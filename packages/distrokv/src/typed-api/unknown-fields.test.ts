@@ -458,6 +458,25 @@ test('an update of a record without them applies the schema no more often than a
   assert.equal(runs - ofWrite, ofWrite + 2);
 });
 
+test('a transaction that finds them only in a later record still knows where its earlier objects came from', async (t) => {
+  const { kv } = await setUp(t);
+  const raw = kv.space('people/', json());
+  const people = kv.space('people/', json(Person));
+  await raw.set('ada', { email: 'a', logins: 0 });
+  await raw.set('bob', { email: 'b', logins: 0, plan: 'pro' });
+  await people.transaction(async (tx) => {
+    const ada = (await tx.get('ada')) ?? assert.fail();
+    tx.set('ada', { ...ada, logins: 1 });
+    const bob = (await tx.get('bob')) ?? assert.fail();
+    tx.set('bob', ada);
+    tx.set('ada', bob);
+  });
+  assert.deepEqual(await raw.getMany(['ada', 'bob']), [
+    { email: 'b', logins: 0, plan: 'pro' },
+    { email: 'a', logins: 0 },
+  ]);
+});
+
 test('a rewrite must remove each by name, or nothing changes, and a rollback without a rewrite keeps them', async (t) => {
   const { kv } = await setUp(t);
   await kv.set('products/cup', '{"price":1}');

@@ -18,9 +18,12 @@ export interface Format {
   readonly name: 'json' | 'cbor';
   readonly write: (value: unknown) => Uint8Array;
   readonly parse: (bytes: Uint8Array) => unknown;
+  /** See `Stripping.isEncodingOf`. */
+  readonly isEncodingOf?: ((value: unknown, bytes: Uint8Array) => boolean) | undefined;
 }
 
-export function schemaEncoder<T>(schema: StandardSchemaV1<unknown, T>, { name, write, parse }: Format): (value: T) => Uint8Array {
+export function schemaEncoder<T>(schema: StandardSchemaV1<unknown, T>, format: Format): (value: T) => Uint8Array {
+  const { name, write, parse, isEncodingOf } = format;
   const checked = validatorOf(name, schema);
   const refusal = (problem: string, options?: ErrorOptions): TypeError => {
     const replacement = `strict(schema, { encode${name === 'cbor' ? ', format: cbor()' : ''} })`;
@@ -69,6 +72,6 @@ export function schemaEncoder<T>(schema: StandardSchemaV1<unknown, T>, { name, w
     checked(parse(bytes));
     return bytes;
   };
-  markStripping(encodeValue, { parse, write, validate: checked, writeOutput: write });
+  markStripping(encodeValue, { parse, write, validate: checked, writeOutput: write, isEncodingOf });
   return markNormalizing(encodeValue, encodeKey);
 }

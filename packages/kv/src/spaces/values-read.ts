@@ -1,5 +1,8 @@
 // The records that a transaction has read through a schema. Writing one back keeps the fields that the schema does not know,
 // and an object that is written under another key takes its own along.
+//
+// Usually no record has such fields, and every write is stored as it is. The bookkeeping is therefore put off until a record
+// turns out to have some, or another codec comes into play. Only what the caller could change is looked at during a read.
 import { equalBytes, quote } from '@distrokv/base';
 import { Given } from '../codecs/unknown-fields/given.ts';
 import { type Received, type Source, keepUnknownFields, receive, receiveAgain, receiveEncoded } from '../codecs/unknown-fields/index.ts';
@@ -22,26 +25,45 @@ export class ValuesRead {
   readonly #origins = new Map<object, Version>();
   readonly #deleted = new Set<string>();
   #hasUnknownFields = false;
+  /** The codec of the first read. */
+  #codec: object | undefined;
+  /** The changes that the fields above still lack, in order. It is undefined once they are kept up to date. */
+  #deferred: (() => void)[] | undefined = [];
 
   note<V, K>({ values: codec }: Namespace<V, K>, key: Uint8Array, bytes: Uint8Array, decoded: V): void {
-    const id = mapKeyOf(key);
-    const [earlier, received] = [this.#records.get(id), receive(codec, bytes, decoded)];
-    const isSame = earlier?.codec === codec && equalBytes(earlier.stored.value, bytes) && receiveAgain(earlier.received, received, decoded);
-    const version = isSame ? earlier : { stored: { key, value: bytes }, codec, received };
-    this.#records.set(id, version);
-    for (const object of Given.objectsIn(decoded)) this.#origins.set(object, version);
-    this.#hasUnknownFields ||= received !== undefined;
+    const received = receive(codec, bytes, decoded);
+    const objects = Given.objectsIn(decoded);
+    this.#codec ??= codec;
+    if (received !== undefined || codec !== this.#codec) this.#catchUp();
+    this.#apply(() => {
+      const id = mapKeyOf(key);
+      const earlier = this.#records.get(id);
+      const isSame =
+        earlier?.codec === codec && equalBytes(earlier.stored.value, bytes) && receiveAgain(earlier.received, received, decoded);
+      const version = isSame ? earlier : { stored: { key, value: bytes }, codec, received };
+      this.#records.set(id, version);
+      for (const object of objects) this.#origins.set(object, version);
+      this.#hasUnknownFields ||= received !== undefined;
+    });
   }
 
   /** After a deletion, a write creates the record anew. */
   forget(key: Uint8Array): void {
-    if (this.#records.delete(mapKeyOf(key))) this.#deleted.add(mapKeyOf(key));
+    this.#apply(() => {
+      if (this.#records.delete(mapKeyOf(key))) this.#deleted.add(mapKeyOf(key));
+    });
   }
 
   /** Returns `put`, which encodes `given`, with the unknown fields of the record that it changes, and of the objects that it moves. */
   complete<V, K>(ns: Namespace<V, K>, put: Put, given: V): Put {
     const { key } = put;
     const codec = ns.values;
+    if (this.#deferred !== undefined && codec === this.#codec) {
+      this.#deferred.push(() => this.#replace({ stored: put, codec, received: undefined }));
+      return put;
+    }
+
+    this.#catchUp();
     const record = this.#records.get(mapKeyOf(key));
     const isOwn = record?.codec === codec;
     const isForeign = (object: object): boolean => this.#isForeignTo(record, object);
@@ -59,8 +81,24 @@ export class ValuesRead {
           'set a field to undefined to remove it, call tx.delete(key) before tx.set to replace the record, or leave out the write',
       );
     const received = value === put.value ? undefined : receiveEncoded(codec, put.value, given);
-    this.#records.set(mapKeyOf(key), { stored: { key, value }, codec, received });
+    this.#replace({ stored: { key, value }, codec, received });
     return { ...put, value };
+  }
+
+  /** Notes a write, if its record has been read. */
+  #replace(version: Version): void {
+    const id = mapKeyOf(version.stored.key);
+    if (this.#records.has(id)) this.#records.set(id, version);
+  }
+
+  #apply(change: () => void): void {
+    if (this.#deferred === undefined) change();
+    else this.#deferred.push(change);
+  }
+
+  #catchUp(): void {
+    for (const change of this.#deferred ?? []) change();
+    this.#deferred = undefined;
   }
 
   #isForeignTo(version: Version | undefined, object: object): boolean {

@@ -66,6 +66,7 @@ export function receive(codec: Encoding, bytes: Uint8Array, value: unknown): Rec
   if (stripping === undefined) return undefined;
   let seenBytes: Uint8Array;
   try {
+    if (stripping.isEncodingOf?.(value, bytes) === true) return undefined;
     seenBytes = stripping.writeOutput(value);
   } catch {
     return undefined;

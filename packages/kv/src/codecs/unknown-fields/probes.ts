@@ -14,6 +14,8 @@ export interface Stripping {
   readonly validate: (data: unknown) => unknown;
   /** Encodes the schema's output, without checking it. */
   readonly writeOutput: (output: unknown) => Uint8Array;
+  /** A quick way to see that `bytes` hold nothing but the schema's output. If it returns false, they still may. */
+  readonly isEncodingOf?: ((output: unknown, bytes: Uint8Array) => boolean) | undefined;
 }
 
 /** A field that the schema's output lacks. */
