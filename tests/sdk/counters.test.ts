@@ -267,6 +267,7 @@ for (const kind of ['distrokv', 'etcd'] as const) {
         ),
         [undefined, ...range(most + 1).slice(1)],
       );
+      assert.deepEqual(await numbers.getMany(['k0', 'k1', 'k2', 'k3', 'k4']), [undefined, -1, -2, 3, 4]);
       assert.deepEqual([await numbers.getMany(['k2', 'k1', 'k2']), await numbers.getMany([])], [[-2, -1, -2], []]);
       assert.deepEqual([await numbers.count(), await numbers.count({ lte: 'k10' }), await numbers.count({ at: at - 1 })], [most, 2, 0]);
     });
@@ -371,6 +372,10 @@ for (const kind of ['distrokv', 'etcd'] as const) {
         await assert.rejects(client.expiries(['private/n']), /permission denied/);
         await assert.rejects(anonymous.expiries([]), /user name is empty/);
         await assert.rejects(kv.increment('own/n'), /user name is empty/);
+        const own = ['own/n', 'own/a', 'own/b', 'own/c', 'own/d'];
+        assert.deepEqual(await app.getMany(own), ['2', undefined, undefined, undefined, undefined]);
+        await assert.rejects(app.getMany([...own, 'drop/n']), { code: 'refused', reason: 'permission-denied' });
+        await assert.rejects(kv.getMany(own), /user name is empty/);
         assertNear(((await admin.expiries(['private/n'])).expiries[0]?.remainingMs ?? 0) / 1000, 3600);
       });
   });

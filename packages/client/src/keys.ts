@@ -18,12 +18,19 @@ export interface KeyChanges {
   write(request: Partial<keyspb.WriteRequest>, options?: CallOptions): Promise<keyspb.WriteResponse>;
   /** Returns the expiry that {@link KeyChanges.write} has given to each of up to 4096 keys. */
   expiries(keys: readonly BytesLike[], options?: CallOptions): Promise<keyspb.ExpiriesResponse>;
+  /**
+   * Returns the values of the first of up to 4096 keys.
+   *
+   * @internal
+   */
+  values(request: keyspb.ValuesRequest, options?: CallOptions): Promise<keyspb.ValuesResponse>;
 }
 
 export function createKeyChanges(pool: Pool, writer: Writer): KeyChanges {
-  const { expiries } = keyspb.Keys.methods;
+  const { expiries, values } = keyspb.Keys.methods;
   return {
     write: ({ txn, changes = [] }, options = {}) => writer.write(CHANGES, { txn, changes }, options),
     expiries: (keys, options = {}) => pool.call(expiries, { keys: keys.map(toBytes) }, 'read', options),
+    values: (request, options = {}) => pool.call(values, request, 'read', options),
   };
 }

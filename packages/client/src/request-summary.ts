@@ -26,6 +26,8 @@ export interface RequestSummary {
 type Fields = Partial<Pick<pb.PutRequest, 'key' | 'value' | 'lease' | 'prevKv'> & pb.TxnRequest> & {
   readonly rangeEnd?: Uint8Array;
   readonly prefix?: Uint8Array;
+  /** A request about a lease has a flag of this name. */
+  readonly keys?: readonly Uint8Array[] | boolean;
   readonly kind?: number;
   readonly txn?: Fields;
   readonly changes?: readonly Fields[];
@@ -47,6 +49,7 @@ export function summarizeRequest(request: unknown): RequestSummary {
     summary.operations = Math.max(summary.operations, operations);
     for (const operation of [...success, ...failure]) visit(operation.request?.value, operations);
     for (const part of [...changes, ...compare]) visit(part);
+    if (typeof fields.keys === 'object') for (const each of fields.keys) visit({ key: each });
     if (txn !== undefined) visit(txn);
   };
   visit(request as Fields | undefined);

@@ -1,5 +1,5 @@
-// Sends writes to DistroKV's Keys service, which has counters and per-key expiry, and detects servers that lack it: etcd,
-// and clusters with a member below feature level 4.
+// Calls DistroKV's Keys service, which has counters, per-key expiry and packed values, and detects servers that lack them:
+// etcd, clusters with a member below feature level 4, and for the values, a member of an earlier release.
 import { quote } from '@distrokv/base';
 import { type Client, ClientError, findRefusal, isRefusal } from '@distrokv/client';
 import type { Env } from '@distrokv/env';
@@ -12,6 +12,7 @@ import { KvError } from './errors.ts';
 interface KeysSession {
   readonly client: Client;
   readonly env: Env;
+  read<A>(options: Call, request: (signal: { readonly signal?: AbortSignal }) => Promise<A>): Promise<A>;
   write<A>(options: Call, request: (signal: { readonly signal?: AbortSignal }) => Promise<A>): Promise<A>;
 }
 
@@ -22,6 +23,7 @@ const MEMBER_TOO_OLD = ['older-member', 'maybe-older-member', 'feature-level-hel
 export class KeysService {
   readonly #session: KeysSession;
   #fallbackUntilMs = -Infinity;
+  #lacksValuesUntilMs = -Infinity;
 
   constructor(session: KeysSession) {
     this.#session = session;
@@ -38,6 +40,19 @@ export class KeysService {
       if (!(cause instanceof ClientError) || cause.code !== 'refused') throw error;
       if (cause.status !== 'unimplemented' && !isRefusal(cause, ...MEMBER_TOO_OLD)) throw counterError(cause, request) ?? error;
       this.#fallbackUntilMs = env.clock.monotonicMs() + FALLBACK_MS;
+      return undefined;
+    }
+  }
+
+  /** Resolves to undefined if the caller must fall back to the etcd API. */
+  async values(request: keyspb.ValuesRequest, call: Call): Promise<keyspb.ValuesResponse | undefined> {
+    const { client, env } = this.#session;
+    if (env.clock.monotonicMs() < this.#lacksValuesUntilMs) return undefined;
+    try {
+      return await this.#session.read(call, (signal) => client.values(request, signal));
+    } catch (error) {
+      if (!(error instanceof KvError && error.cause instanceof ClientError && error.cause.status === 'unimplemented')) throw error;
+      this.#lacksValuesUntilMs = env.clock.monotonicMs() + FALLBACK_MS;
       return undefined;
     }
   }

@@ -62,6 +62,11 @@ export function checkKeyCount(count: number): void {
   if (count > MAX_PARTS) throw new ApiError('too-many-operations', { detail: `at most ${MAX_PARTS} keys, not ${count}` });
 }
 
+export function checkValues({ keys }: keyspb.ValuesRequest): void {
+  checkKeyCount(keys.length);
+  if (keys.some((key) => key.length === 0)) throw new ApiError('empty-key');
+}
+
 /** Throws `ApiError` if a write of the Keys service is invalid. `maxOps` applies to its transaction. */
 export function checkWrite({ txn, changes }: keyspb.WriteRequest, maxOps: number): void {
   if (txn !== undefined) checkTxn(txn, maxOps);

@@ -234,6 +234,7 @@ const REQUESTS = new Map<unknown, readonly object[]>([
   [pb.Lease.methods.leaseTimeToLive, [{ id: LEASE, keys: true }]],
   [keyspb.Keys.methods.write, [{ changes: [change(KEY, { kind: TOUCH, ttlMs: 1 })] }]],
   [keyspb.Keys.methods.expiries, [{ keys: [EXPIRING, keyOf('e', 100)] }]],
+  [keyspb.Keys.methods.values, [{ keys: [KEY, EXPIRING, keyOf('e', 100)] }]],
   [browse.Browse.methods.search, [{ prefix: utf8('k/'), limit: 10 }]],
 ]);
 

@@ -44,7 +44,7 @@ const services: readonly Service[] = [
   quotapb.Quotas,
 ];
 /** Methods that put nothing in the log. Any other unary method, a new one too, gets extreme requests. */
-const READS = /\/(Range|Get|\w+Get|\w+List|LeaseTimeToLive|Expiries|ListQuotas|HashKV|Leader|MoveLeader|Downgrade)$/;
+const READS = /\/(Range|Get|\w+Get|\w+List|LeaseTimeToLive|Expiries|Values|ListQuotas|HashKV|Leader|MoveLeader|Downgrade)$/;
 /** These wait while another lease holds the name. */
 const WAITS = /\/(Lock|Campaign)$/;
 /** Each operation of such a request can return a large value, and the simulated link carries only about 3 MB a second. */

@@ -3,6 +3,7 @@ import type { ClusterId, MemberId } from '@distrokv/base';
 import type { Env, Logger, Socket } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
 import type { Lease, Peeked, PeekedRange, ShortRange } from '@distrokv/mvcc';
+import type { keyspb } from '@distrokv/proto';
 import type { ServerConfig } from './common/config.ts';
 import type { StorageSizes } from './data-dir/storage/storage.ts';
 
@@ -101,6 +102,12 @@ export interface OwnServer extends RunningServer {
    * @internal
    */
   readonly peekRange?: (range: ShortRange) => PeekedRange | undefined;
+  /**
+   * Like `peek`, for the expiry of a key.
+   *
+   * @internal
+   */
+  readonly peekExpiry?: (key: Uint8Array) => keyspb.KeyExpiry | undefined;
   /**
    * Returns all leases in no particular order, without the sorting and encoding that an RPC would need. Call it only
    * after {@link RunningServer.ready} has resolved.

@@ -144,6 +144,7 @@ const table: { readonly [S in ClientService as S['typeName']]: Readonly<Record<k
   'distrokv.Keys': {
     write: [[keyLoads.batches, keyLoads.expiry], keys.expiringKeys],
     expiries: [keyLoads.batches, keys.expiringKeys],
+    values: [keyLoads.batches, keys.expiringKeys],
     raiseRevision: [denied, operators.migration],
     purge: [denied, operators.purge],
     continuePurge: [denied, operators.purge],

@@ -64,6 +64,7 @@ export async function openMember(directory: string, options: OpenOptions): Promi
       sync: periodic?.sync,
       peek: (key, end) => server.peek(key, end),
       peekRange: server.peekRange,
+      peekExpiry: server.peekExpiry,
     });
   } catch (error) {
     hangs.stop();

@@ -131,6 +131,7 @@ export const CLIENT: Signatures<api.Client> = {
   traffic: { prefix: key, options: call<api.TrafficOptions>({ ...USAGE, byConnection: flag }) },
   write: { request: is.options({ txn: optional(TXN), changes: messages } satisfies Checks<api.keyspb.WriteRequest>), options },
   expiries: { keys: is.arrayOf(key), options },
+  values: {},
   setQuota: { prefix: key, options: requiredCall<api.SetQuotaOptions>({ maxBytes: number, maxKeys: number }) },
   removeQuota: { prefix: key, options },
   setRateLimit: {

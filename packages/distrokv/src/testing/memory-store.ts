@@ -88,6 +88,7 @@ export async function memoryStore(options: MemoryStoreOptions = {}): Promise<Mem
     close,
     peek: (key, end) => server.peek(key, end),
     peekRange: server.peekRange,
+    peekExpiry: server.peekExpiry,
     rehearses: runsTwice,
     limitRemedies: limitRemediesOf('memoryStore'),
   });

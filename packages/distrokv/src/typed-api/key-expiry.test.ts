@@ -160,6 +160,7 @@ test('no call sees a key that expired during a stall', async () => {
     /** Each resolves to a truthy value if it has seen the key. */
     const doors: Record<string, () => Promise<unknown>> = {
       peek: async () => typeof server.peek(key) === 'object',
+      peekExpiry: async () => server.peekExpiry?.(key)?.remainingMs,
       Range: async () => (await call(range, { key })).count,
       RangeStream: async () => {
         const stream = channel.stream(rangeStream);
@@ -174,6 +175,7 @@ test('no call sees a key that expired during a stall', async () => {
       Txn: async () => !(await call(txn, { compare: [isAbsent], success: [create] })).succeeded,
       'Keys.Write': () => kv.touch('e/1', '1s'),
       'Keys.Expiries': async () => (await call(keyspb.Keys.methods.expiries, { keys: [key] })).expiries[0]?.remainingMs,
+      'Keys.Values': async () => (await call(keyspb.Keys.methods.values, { keys: [key] })).lengths[0],
       'KVService.Get': async () => (await call(kvservice.KVService.methods.get, { key: 'e/1' })).found,
       'Browse.Count': async () => (await call(browse.Browse.methods.count, { prefix })).count,
       'Browse.Author': async () => (await call(browse.Browse.methods.author, { key })).modRevision,
@@ -346,6 +348,7 @@ slowTest('a call that reads at the revision of its first request sees no overdue
     /** Each resolves to how many of the expired keys it has seen. */
     const calls: Readonly<Record<string, () => Promise<number>>> = {
       getMany: async () => (await kv.getMany([...lasting, 'tokens/1'])).filter((value) => value !== undefined).length,
+      'getMany in transactions': async () => (await kv.getMany([...Array<string>(4096).fill('other'), 'tokens/1'])).filter(Boolean).length,
       'tx.get': () => afterAnotherRead(async (tx) => Number((await tx.get('tokens/1')) !== undefined)),
       'tx.get, and then a throw': () =>
         afterAnotherRead(async (tx) => ((await tx.get('tokens/1')) === undefined ? 0 : assert.fail())).catch(() => 1),

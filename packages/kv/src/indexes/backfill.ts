@@ -13,9 +13,10 @@ import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
 import { KvError, throwAfterEffect } from '../errors.ts';
 import { type Condition, commit } from '../spaces/commit.ts';
 import { MAX_TXN_OPS, type Stored, readLatest } from '../spaces/reads.ts';
+import { keptExpiry } from '../spaces/update.ts';
 import type { DeclaredIndex } from './declared-index.ts';
 import { IndexError } from './index-error.ts';
-import { type Fill, type RecordChange, keptExpiry, planChanges, throwCountingEntries } from './plan.ts';
+import { type Fill, type RecordChange, planChanges, throwCountingEntries } from './plan.ts';
 import type { Position } from './position.ts';
 import type { Table, View } from './table.ts';
 

@@ -186,11 +186,6 @@ async function searchEntries<V, K>(table: Table<V, K>, view: View<V>, records: r
   return found;
 }
 
-/** A plain put is cheaper than `keep`. */
-export function keptExpiry(old: Stored | undefined): Put['expiry'] {
-  return old === undefined || old.lease === 0n ? undefined : 'keep';
-}
-
 function keepsExpiry({ write }: RecordChange): boolean {
   return write === undefined || ('value' in write && write.expiry === 'keep');
 }

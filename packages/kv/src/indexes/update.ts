@@ -13,10 +13,10 @@ import type { BatchedCall } from '../order/pipeline.ts';
 import type { UpdateOptions } from '../space.ts';
 import { type Put, claimConditions, unchanged } from '../spaces/commit.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
-import { type Update, updateOf } from '../spaces/update.ts';
+import { type Update, keptExpiry, updateOf } from '../spaces/update.ts';
 import { trustedViewForWrite } from './edited-functions.ts';
 import { IndexError } from './index-error.ts';
-import { keptExpiry, planChanges } from './plan.ts';
+import { planChanges } from './plan.ts';
 import type { Table } from './table.ts';
 import { type Draft, attempt, persist } from './writes.ts';
 

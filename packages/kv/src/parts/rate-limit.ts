@@ -14,7 +14,7 @@ import type { BatchedCall } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
 import { type Counter, commit } from '../spaces/commit.ts';
 import type { Namespace } from '../spaces/namespace.ts';
-import { readExpiry } from '../spaces/reads.ts';
+import { readExpiry, readKey } from '../spaces/reads.ts';
 import { touchKey } from '../spaces/writes.ts';
 import { type Expiry, toExpiry } from '../ttl.ts';
 
@@ -137,7 +137,7 @@ function checkCount(option: string, value: number): void {
 
 /** With `window`, it also gives that TTL to a counter without one, and deletes the counter of a window that has ended. */
 async function readWindow(session: Session, key: Uint8Array, window: Expiry | undefined, call: Call): Promise<Window> {
-  const [pair] = (await session.read(call, (signal) => session.client.get(key, signal))).kvs;
+  const pair = await readKey(session, key, call);
   if (pair === undefined) return NO_WINDOW;
   const used = addToCounter(key, pair.value, 0);
   if (pair.lease === 0n) {

@@ -11,7 +11,7 @@ import { synchronous, warnIfRejected } from '../promises.ts';
 import type { Prefix, Space } from '../space.ts';
 import { SKIPPED, decodeOrSkip, pages } from '../spaces/listing.ts';
 import { type Namespace, namespaceOf } from '../spaces/namespace.ts';
-import { readExpiry } from '../spaces/reads.ts';
+import { readExpiry, readKey } from '../spaces/reads.ts';
 import { commitAll, touchKey } from '../spaces/writes.ts';
 import { type Expiry, MAX_TTL_MS, toExpiry } from '../ttl.ts';
 
@@ -116,7 +116,7 @@ export function sessionStore<S extends object>(
 type Sessions = Namespace<SessionData, string>;
 
 async function load(ns: Sessions, id: string): Promise<SessionData | undefined> {
-  const [pair] = (await ns.session.read({}, (call) => ns.session.client.get(ns.encodeKey(id), call))).kvs;
+  const pair = await readKey(ns.session, ns.encodeKey(id), {});
   return pair && withCurrentExpiry(ns, pair, ns.decodeValue(pair));
 }
 

@@ -8,6 +8,7 @@ import type { Call } from '../call.ts';
 import type { Session } from '../session.ts';
 import type { Entry } from '../space.ts';
 import { type Namespace, checkRevision } from './namespace.ts';
+import { readPacked } from './packed-values.ts';
 
 type Found = (mvccpb.KeyValue | undefined)[];
 type ReadOptions = { readonly at?: number | undefined } & Call;
@@ -18,8 +19,6 @@ const NO_OPTIONS: ReadOptions = {};
 export const MAX_TXN_OPS = 128;
 /** Bounds the lookups that `getMany` makes without letting the event loop turn. */
 const MAX_PEEKED_KEYS = 1000;
-/** One `getMany` in so many makes a request. On a shared store that lets timers and guests run, so a loop that polls can end. */
-const CALLS_PER_REQUEST = 64;
 
 /**
  * This is deliberately not an async function. An already resolved promise costs half as much, which is a large share of
@@ -47,13 +46,14 @@ export async function getMany<V, K>(ns: Namespace<V, K>, keys: Iterable<K>, opti
   if (typeof keys !== 'object' || !(Symbol.iterator in Object(keys)))
     throw new TypeError(`getMany: expected an array of keys, got ${typeof keys === 'string' ? 'a string' : typeNameOf(keys)}`);
   const wanted = Array.from(keys);
-  const mayPeek = at === undefined && wanted.length <= MAX_PEEKED_KEYS && ++ns.session.getManyCalls % CALLS_PER_REQUEST !== 0;
+  const mayPeek = at === undefined && wanted.length <= MAX_PEEKED_KEYS && ns.session.mayPeek();
   const peeked = mayPeek ? peekAll(ns, wanted, options) : undefined;
   if (peeked !== undefined) return peeked;
   const fullKeys = wanted.map((key) => ns.encodeKey(key));
-  const pairs = await (at === undefined
-    ? readUnexpired(ns.session, fullKeys, options)
-    : readKeys(ns.session, fullKeys, checkRevision(at), options));
+  const revision = at === undefined ? 0 : checkRevision(at);
+  const pairs =
+    (await readPacked(ns.session, fullKeys, revision, options)) ??
+    (await (revision === 0 ? readUnexpired(ns.session, fullKeys, options) : readKeys(ns.session, fullKeys, revision, options)));
   return pairs.map((pair) => pair && ns.decodeValue(pair));
 }
 
@@ -131,14 +131,12 @@ export async function readAt(session: Session, keys: readonly Uint8Array[], at: 
   const pairs: (Stored | undefined)[] = [];
   const unread: number[] = [];
   for (const key of keys) {
-    const found = session.peekAccepted(key, call.signal);
-    if (typeof found === 'object' && found.lease !== undefined && (at === 0 || found.modRevision <= at))
-      pairs.push({ key, value: copyOut(found.bytes, found.start, found.end), modRevision: found.modRevision, lease: found.lease });
-    else {
-      // A key that is absent now may have been deleted after `at`.
-      if (found !== 'absent' || at !== 0) unread.push(pairs.length);
-      pairs.push(undefined);
-    }
+    const peeked = peekPair(session, key, call);
+    const pair = peeked?.kvs[0];
+    // A key that is absent now may have been deleted after `at`.
+    const isKnown = at === 0 ? peeked !== undefined : pair !== undefined && pair.modRevision <= at;
+    if (!isKnown) unread.push(pairs.length);
+    pairs.push(pair);
   }
   if (unread.length === 0) return pairs;
   const fetched = await readKeys(
@@ -151,6 +149,22 @@ export async function readAt(session: Session, keys: readonly Uint8Array[], at: 
   return pairs;
 }
 
+/** Reads the current state of one key, from memory if possible. */
+export async function readKey(session: Session, key: Uint8Array, call: Call): Promise<mvccpb.KeyValue | undefined> {
+  const peeked = session.mayPeek() ? peekPair(session, key, call) : undefined;
+  return (peeked ?? (await session.read(call, (signal) => session.client.get(key, signal)))).kvs[0];
+}
+
+/** Returns the pairs that a request for the key would, or undefined if it takes that request. */
+function peekPair(session: Session, key: Uint8Array, { signal }: Call): Pick<pb.RangeResponse, 'kvs'> | undefined {
+  const peeked = session.peekAccepted(key, signal);
+  if (peeked === undefined) return undefined;
+  if (peeked === 'absent') return { kvs: [] };
+  const { bytes, start, end, createRevision, modRevision, version, lease } = peeked;
+  if (createRevision === undefined || version === undefined || lease === undefined) return undefined;
+  return { kvs: [{ key, createRevision, modRevision, version, value: copyOut(bytes, start, end), lease }] };
+}
+
 /** Returns the deadlines of up to 4096 keys that have an expiry of their own. */
 export async function readExpiries(session: Session, keys: readonly Uint8Array[], call: Call): Promise<readonly keyspb.KeyExpiry[]> {
   return (await session.read(call, (signal) => session.client.expiries(keys, signal))).expiries;
@@ -159,7 +173,9 @@ export async function readExpiries(session: Session, keys: readonly Uint8Array[]
 export async function entry<V, K>(ns: Namespace<V, K>, key: K, options: ReadOptions): Promise<Entry<V>> {
   checkOptions('entry', options, READ_OPTIONS);
   const { session } = ns;
-  const [pair] = (await read(ns, ns.encodeKey(key), options)).kvs;
+  const fullKey = ns.encodeKey(key);
+  const peeked = options.at === undefined && session.mayPeek() ? peekPair(session, fullKey, options) : undefined;
+  const [pair] = (peeked ?? (await read(ns, fullKey, options))).kvs;
   if (pair === undefined) return { value: undefined, revision: 0, created: 0, version: 0, expires: undefined };
   const { modRevision: revision, createRevision: created, version, lease } = pair;
   const value = ns.decodeValue(pair);
@@ -175,7 +191,7 @@ export async function readExpiry(
   const { client, env } = session;
   const { remainingMs = 0, expiresAtMs = 0 } =
     lease === KEY_EXPIRY_LEASE
-      ? ((await readExpiries(session, [key], call))[0] ?? {})
+      ? (session.peekExpiry(key, call.signal) ?? (await readExpiries(session, [key], call))[0] ?? {})
       : { remainingMs: 1000 * Math.max(0, (await session.read(call, (signal) => client.leaseTimeToLive(lease, signal))).ttl) };
   return { atMs: expiresAtMs > 0 ? expiresAtMs : env.clock.wallMs() + remainingMs, remainingMs };
 }

@@ -13,7 +13,7 @@ import type { UpdateOptions } from '../space.ts';
 import type { Expiry } from '../ttl.ts';
 import { type Put, claimConditions, commit, unchanged } from './commit.ts';
 import type { Namespace } from './namespace.ts';
-import type { Stored } from './reads.ts';
+import { type Stored, readKey } from './reads.ts';
 
 const UPDATE_OPTIONS: OptionNames<UpdateOptions> = { ttl: true, holding: true, signal: true };
 
@@ -57,6 +57,14 @@ export function updateOf<V, K>(ns: Namespace<V, K>, key: K, change: (old: V | un
   };
 }
 
+/**
+ * Returns the expiry of a put that keeps that of `old`. A plain put is cheaper than `keep`, and does the same if the commit compares
+ * the revision of `old`, because a key gets a new revision with its first TTL.
+ */
+export function keptExpiry(old: Stored | undefined): Put['expiry'] {
+  return old === undefined || old.lease === 0n ? undefined : 'keep';
+}
+
 export function checkUpdateResult(value: unknown, method: string): void {
   if (value === undefined) throw new TypeError(`${method}: the function returned undefined; to delete the key, call delete`);
   if (typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function')
@@ -66,8 +74,9 @@ export function checkUpdateResult(value: unknown, method: string): void {
 async function commitUpdates(session: Session, calls: readonly UpdateCall[], options: Guard): Promise<void> {
   const { key } = (calls[0] as UpdateCall).input;
   using retries = new ConflictRetries(session);
-  await retries.lockKey(key, options.signal);
-  let [stored] = (await session.read(options, (signal) => session.client.get(key, signal))).kvs;
+  // The updates of a key already run in turn. They need its lock only to take turns with a transaction that has met a conflict.
+  if (session.keyLocks.size > 0) await retries.lockKey(key, options.signal);
+  let stored = await readKey(session, key, options);
   for (;;) {
     const { put, settle } = runChanges(key, stored, calls);
     if (put === undefined) return settle();
@@ -75,7 +84,7 @@ async function commitUpdates(session: Session, calls: readonly UpdateCall[], opt
     const outcome = await commit(session, conditions, [put], options, false, retries);
     if (!outcome.error) return settle();
     if (outcome.error.code !== 'conflict') throw outcome.error;
-    if (!(await retries.next(options.signal))) throw gaveUp(outcome.error);
+    if (!(await retries.next(options.signal, key))) throw gaveUp(outcome.error);
     [stored] = outcome.found;
   }
 }
@@ -98,7 +107,7 @@ function runChanges(
       const { value, encoded } = call.input.change(current);
       // The copy keeps a function that modifies its argument, such as a byte array, from changing an earlier result.
       current = mvccpb.KeyValue.create({ ...stored, key, value: calls.length > 1 ? Uint8Array.from(encoded) : encoded });
-      put = { key, value: encoded, expiry: call.input.expiry ?? put?.expiry ?? (stored && 'keep') };
+      put = { key, value: encoded, expiry: call.input.expiry ?? put?.expiry ?? keptExpiry(stored) };
       outcomes.push(() => call.resolve(value));
     } catch (error) {
       outcomes.push(() => call.reject(error));

@@ -316,7 +316,11 @@ export function* rangeChunks(
 }
 
 /** Looks up one key. Returns it directly, unless that takes a non-blocking disk read or the value is large. */
-export function readEntry(kv: PointReads, key: Uint8Array, { at, nonBlocking }: RangeReadOptions): Work<Entry | undefined> {
+export function readEntry(
+  kv: PointReads,
+  key: Uint8Array,
+  { at, nonBlocking }: Pick<RangeReadOptions, 'at' | 'nonBlocking'>,
+): Work<Entry | undefined> {
   const found = nonBlocking ? kv.getEntry(key, at) : kv.getEntrySync(key, at);
   return found instanceof Promise || (found && found.value.length >= LARGE_VALUE_BYTES) ? entrySteps(found) : found;
 }

@@ -6,7 +6,7 @@
 // any large delete that is still under way in its keys (apply/deletions.ts).
 import { EMPTY, type Revision, revision } from '@distrokv/base';
 import { type Keyspace, LsmError } from '@distrokv/lsm';
-import { etcdserverpb as pb } from '@distrokv/proto';
+import { type keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { ResponseSizeLimit } from '../response-size-limit.ts';
 import { ApiError } from '../api-errors.ts';
 import { StoreError } from '../errors.ts';
@@ -47,6 +47,7 @@ import { type TxnPath, choosePath, forEachOp, onlyReads, revisionHeader, runPath
 import { Gaps } from './gaps.ts';
 import type { Turnover } from './turnover.ts';
 import type { UnleasedRanges } from './unleased-ranges.ts';
+import { MAX_PACKED_BYTES, type PackedValues, packValues } from './values.ts';
 
 export type Peeked = Readonly<PeekedValue> | 'absent';
 
@@ -59,6 +60,8 @@ class PeekedValue {
   start = 0;
   end = 0;
   modRevision = 0;
+  createRevision = 0;
+  version = 0;
   /** The current revision of the store. */
   revision = 0;
   /** The lease of the key, or 0. */
@@ -131,8 +134,16 @@ export class Reads {
     if (requested < state.compactRevision || this.#options.skipped.resumedAt(requested) > requested) throw new ApiError('compacted');
   }
 
-  /** Looks up the key `key[0, keyEnd)` in memory. Returns undefined if that would have to wait. */
+  /** Looks up the key `key[0, keyEnd)` in memory. Returns undefined if that takes a regular read. */
   peek(key: Uint8Array, keyEnd: number): Peeked | undefined {
+    try {
+      return this.#peek(key, keyEnd);
+    } catch (error) {
+      return leaveToRegularRead(error);
+    }
+  }
+
+  #peek(key: Uint8Array, keyEnd: number): Peeked | undefined {
     if (this.#deletions.pending.length > 0 && this.#deletions.covers(key.subarray(0, keyEnd))) return undefined;
     const found = this.#kv.peek(key, this.#state.revision, keyEnd);
     if (found === 'unread') return undefined;
@@ -144,6 +155,8 @@ export class Reads {
     peeked.start = head.read(found.bytes, found.start, found.end);
     peeked.end = found.end;
     peeked.lease = head.lease;
+    peeked.createRevision = head.createRevision;
+    peeked.version = head.version;
     peeked.modRevision = found.version;
     peeked.revision = this.#state.revision;
     return peeked;
@@ -157,9 +170,7 @@ export class Reads {
       if (peeked !== undefined) this.#options.counts.ranges++;
       return peeked;
     } catch (error) {
-      // A regular read meets the same fault, and its way through the server reports it.
-      if (error instanceof LsmError || error instanceof StoreError) return undefined;
-      throw error;
+      return leaveToRegularRead(error);
     }
   }
 
@@ -269,6 +280,22 @@ export class Reads {
   /** Like `waitForRange`, for every key that a transaction names. */
   waitForTxn(request: pb.TxnRequest): Promise<unknown> | undefined {
     return this.#deletions.pending.length === 0 ? undefined : this.#deletions.waitFor(rangesOfTxn(request), this.#state.revision);
+  }
+
+  /** Like `waitForRange`, for the keys of `values`. */
+  waitForKeys({ keys, revision: requested }: keyspb.ValuesRequest): Promise<unknown> | undefined {
+    if (this.#deletions.pending.length === 0) return undefined;
+    const ranges = keys.map((key) => keyRange(key, EMPTY));
+    return this.#deletions.waitFor(ranges, requested > 0 ? requested : this.#state.revision);
+  }
+
+  /** Starts a read of single keys that is pinned to the revision at the time of the call. Each key counts as a range. */
+  values(request: keyspb.ValuesRequest, hasRoom?: RoomCheck): Steps<PackedValues> {
+    this.checkRevision(request.revision);
+    this.#options.counts.ranges += request.keys.length;
+    const at = request.revision > 0 ? revision(request.revision) : this.#state.revision;
+    const maxBytes = Math.min(MAX_PACKED_BYTES, this.#options.answerBytes);
+    return this.#pin(packValues(this.#kv, request.keys, at, maxBytes, hasRoom), this.waitForKeys(request));
   }
 
   /** `steps` must not have started. */
@@ -479,6 +506,12 @@ function* chunksAfter(wait: Promise<unknown>, retention: Retention, chunks: Rang
 /** Call it between the ranges of a transaction, which may each be too small to ask for room. */
 function waitForRoom(hasRoom: RoomCheck | undefined, sizeLimit: ResponseSizeLimit): Promise<void> | undefined {
   return sizeLimit.bytes < ADMISSION_CHECK_BYTES ? undefined : checkRoom(hasRoom, sizeLimit);
+}
+
+/** A regular read meets the same fault, and its way through the server reports it. */
+function leaveToRegularRead(error: unknown): undefined {
+  if (error instanceof LsmError || error instanceof StoreError) return undefined;
+  throw error;
 }
 
 function rejectWrite(): never {

@@ -19,6 +19,8 @@ import type {
   KeyExpiry,
   OpenSessionRequest,
   PurgeRequest,
+  ValuesRequest,
+  ValuesResponse,
   WriteCommand,
   WriteId,
   WriteOutcome,
@@ -307,6 +309,84 @@ export function writeExpiriesResponse(w: Writer, m: ExpiriesResponse): void {
     writeKeyExpiry(w, m.expiries[i] as KeyExpiry);
     w.close(18, end);
   }
+  if (m.header !== undefined) {
+    const end = w.mark();
+    writeResponseHeader(w, m.header);
+    w.close(10, end);
+  }
+}
+
+export function createValuesRequest(fields: Partial<ValuesRequest>): ValuesRequest {
+  return { keys: fields.keys ?? noItems, revision: fields.revision ?? 0 };
+}
+
+export function readValuesRequest(r: Reader, end: number, before: ValuesRequest): ValuesRequest {
+  let { keys, revision } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10:
+        keys = append(keys, r.bytes());
+        break;
+      case 16:
+        revision = r.int64Number();
+        break;
+      default:
+        r.unknown(tag, [1, 2]);
+    }
+  }
+  r.leave(end);
+  return { keys, revision };
+}
+
+export function writeValuesRequest(w: Writer, m: ValuesRequest): void {
+  if (m.revision !== 0) w.int64Number(16, m.revision);
+  for (let i = m.keys.length - 1; i >= 0; i--) {
+    w.bytes(10, m.keys[i] as Uint8Array);
+  }
+}
+
+export function createValuesResponse(fields: Partial<ValuesResponse>): ValuesResponse {
+  return {
+    header: fields.header,
+    modRevisions: fields.modRevisions ?? EMPTY,
+    lengths: fields.lengths ?? noItems,
+    values: fields.values ?? EMPTY,
+  };
+}
+
+export function readValuesResponse(r: Reader, end: number, before: ValuesResponse): ValuesResponse {
+  let { header, modRevisions, lengths, values } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10:
+        header = readResponseHeader(r, r.enter(), header ?? emptyResponseHeader);
+        break;
+      case 18:
+        modRevisions = r.bytes();
+        break;
+      case 26:
+        lengths = r.packedInt32(lengths);
+        break;
+      case 24:
+        lengths = append(lengths, r.int32());
+        break;
+      case 34:
+        values = r.bytes();
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3, 4]);
+    }
+  }
+  r.leave(end);
+  return { header, modRevisions, lengths, values };
+}
+
+export function writeValuesResponse(w: Writer, m: ValuesResponse): void {
+  if (m.values.length > 0) w.bytes(34, m.values);
+  if (m.lengths.length > 0) w.packedInt32(26, m.lengths);
+  if (m.modRevisions.length > 0) w.bytes(18, m.modRevisions);
   if (m.header !== undefined) {
     const end = w.mark();
     writeResponseHeader(w, m.header);

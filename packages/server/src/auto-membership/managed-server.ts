@@ -143,6 +143,7 @@ class ManagedServer implements MembershipManager, RoleHost {
       accept: (socket) => (this.#server === undefined ? socket.destroy() : this.#server.accept(socket)),
       peek: (key, end) => current()?.peek(key, end),
       peekRange: (range) => current()?.peekRange?.(range),
+      peekExpiry: (key) => current()?.peekExpiry?.(key),
       leases: () => current()?.leases() ?? [],
       completeBackup: async (withinMs) => current()?.completeBackup(withinMs),
       sync: async () => current()?.sync(),

@@ -122,6 +122,7 @@ export const expiringKeys: Burst = {
       const key = client.key(i);
       await client.call(keyspb.Keys.methods.write, { changes: [keyspb.KeyChange.create({ key, ttlMs: 600_000 })] }, i);
       await client.call(keyspb.Keys.methods.expiries, { keys: [key] }, i);
+      expectCount((await client.call(keyspb.Keys.methods.values, { keys: [key] }, i)).lengths.length, 1, 'keys');
     }),
 };
 

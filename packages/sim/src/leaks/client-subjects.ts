@@ -28,6 +28,7 @@ const CLIENT: ClientCalls = {
   txn: ({ client, call }) => client.txn({}, call),
   write: ({ client, call, newName }) => client.write({ changes: [keyspb.KeyChange.create({ key: utf8(newName()), ttlMs: 5000 })] }, call),
   expiries: ({ client, call, newName }) => client.expiries([newName()], call),
+  values: ({ client, call, newName }) => client.values({ keys: [utf8(newName())], revision: 0 }, call),
   list: ({ client, call, newName }) => client.list(newName(), call),
   count: ({ client, call, newName }) => client.count(newName(), call),
   search: ({ client, call, newName }) => client.search(newName(), call),

@@ -138,6 +138,7 @@ const table: Table = {
   'distrokv.Keys': {
     write: (stage) => ({ changes: [keyspb.KeyChange.create({ ...key(stage), ttlMs: 5000 })] }),
     expiries: (stage) => ({ keys: [key(stage).key] }),
+    values: (stage) => ({ keys: [key(stage).key] }),
     raiseRevision: { fails: none },
     purge: none,
     continuePurge: { fails: none },

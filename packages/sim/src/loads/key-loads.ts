@@ -100,6 +100,7 @@ export const batches: Load = {
     const changes = keys.map((key) => keyspb.KeyChange.create({ key, ttlMs: 60_000 }));
     tenant.flood(keyspb.Keys.methods.write, () => ({ changes }), 10, 100);
     tenant.flood(keyspb.Keys.methods.expiries, () => ({ keys }), 10, 100);
+    tenant.flood(keyspb.Keys.methods.values, () => ({ keys }), 10, 100);
   },
 };
 

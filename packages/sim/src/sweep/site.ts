@@ -25,6 +25,7 @@ export class Site {
   /** Cancels the calls under test. */
   readonly cancellation: AbortController = new AbortController();
   readonly #clients: Client[] = [];
+  #lastLeaseId = 1n << 62n;
   #started: { readonly kv: Store; readonly root: Client } | undefined;
 
   /** Adds the machines without starting them. */
@@ -62,7 +63,8 @@ export class Site {
       endpoints: (embeddedIn ? [embeddedIn] : machines).map(({ name }) => `${name}:2379`),
       env: this.#env(),
       ...(embeddedIn ? { sharesBuffers: true } : { waitsOutOutages: true }),
-      ...(embeddedIn && machines.length === 1 && { requestTimeoutMs: Infinity, canLoseResponses: false }),
+      ...(embeddedIn &&
+        machines.length === 1 && { requestTimeoutMs: Infinity, canLoseResponses: false, leaseId: () => ++this.#lastLeaseId }),
       ...(!embeddedIn && credentials && { username: credentials.name, password: credentials.password }),
     };
     const client = createClient({ ...options, channelTo: (target) => link.channelTo(target) });
@@ -75,6 +77,7 @@ export class Site {
     const fastPaths: Partial<StoreParts> | undefined = embeddedIn && {
       peek: (key, end) => embeddedIn.process?.server?.peek(key, end),
       peekRange: (range) => embeddedIn.process?.server?.peekRange?.(range),
+      peekExpiry: (key) => embeddedIn.process?.server?.peekExpiry?.(key),
     };
     return storeOn(client, { ...fastPaths, env: this.#env(), close: () => client.close() });
   }

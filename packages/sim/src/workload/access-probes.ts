@@ -72,6 +72,7 @@ const OVERRIDES = new Map<unknown, object>([
   [pb.KV.methods.compact, { revision: 2 }],
   [keyspb.Keys.methods.write, { changes: [keyspb.KeyChange.create({ kind: keyspb.KeyChangeKind.TOUCH, key: SECRET_KEY, ttlMs: 1 })] }],
   [keyspb.Keys.methods.expiries, { keys: [SECRET_KEY] }],
+  [keyspb.Keys.methods.values, { keys: [SECRET_KEY] }],
   [pb.Lease.methods.leaseGrant, { id: 0n }],
   [pb.Cluster.methods.memberAdd, { peerURLs: ['http://intruder:2380'], isLearner: true }],
   [pb.Maintenance.methods.alarm, { action: pb.AlarmAction.ACTIVATE, alarm: pb.AlarmType.CORRUPT, memberID: 1n }],

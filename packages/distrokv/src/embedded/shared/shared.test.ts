@@ -116,13 +116,19 @@ test('a store whose directory was removed reports that it has stopped, whether o
   await Promise.all([check(false), check(true)]);
 });
 
-test("the owner's loop that polls with getMany lets a timer run", { timeout }, async () => {
+test("the owner's loop that polls lets a timer run", { timeout }, async () => {
   await using kv = await open(join(root, 'polled'), shared);
   await kv.set('flag', '');
-  const timer = { hasRun: false };
-  setImmediate(() => (timer.hasRun = true));
-  for (let calls = 0; !timer.hasRun; calls++) {
-    assert.ok(calls < 1000, 'the event loop has not turned');
-    await kv.getMany(['flag']);
+  for (const poll of [
+    () => kv.getMany(['flag']),
+    () => kv.entry('flag'),
+    () => kv.rateLimit('full', { limit: 1, window: '1h', cost: 2 }),
+  ]) {
+    const timer = { hasRun: false };
+    setImmediate(() => (timer.hasRun = true));
+    for (let calls = 0; !timer.hasRun; calls++) {
+      assert.ok(calls < 1000, `the event loop has not turned for ${String(poll)}`);
+      await poll();
+    }
   }
 });

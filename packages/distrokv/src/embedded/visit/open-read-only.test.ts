@@ -52,6 +52,7 @@ for (const isRunning of [false, true])
     for (const [name, write] of Object.entries(WRITES)) await assert.rejects(write(kv), REFUSED, name);
     assert.deepEqual(await kv.list().toArray(), before);
     assert.deepEqual(await kv.getMany(['a', 'b']), ['1', undefined]);
+    assert.deepEqual(await kv.getMany(['a', 'a', 'a', 'a', 'b']), ['1', '1', '1', '1', undefined]);
     assert.equal(await kv.count(), before.length);
     assert.equal(await kv.transaction((tx) => tx.get('a')), '1');
     await usersOf(kv).migrate();

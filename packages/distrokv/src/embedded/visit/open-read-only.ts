@@ -19,6 +19,7 @@ const READS: ReadonlySet<string> = new Set(
     pb.Maintenance.methods.status,
     pb.Maintenance.methods.snapshot,
     keyspb.Keys.methods.expiries,
+    keyspb.Keys.methods.values,
     v3electionpb.Election.methods.leader,
     v3electionpb.Election.methods.observe,
     ...Object.values(browse.Browse.methods),

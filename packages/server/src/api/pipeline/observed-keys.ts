@@ -11,6 +11,8 @@ export const byKey = ({ key }: { readonly key: Uint8Array }): KeyRange[] => [sin
 
 export const byKeys = ({ keys }: { readonly keys: readonly Uint8Array[] }): KeyRange[] => keys.map(single);
 
+export const byValues = (request: keyspb.ValuesRequest): KeyRange[] => (request.revision > 0 ? [] : byKeys(request));
+
 export const byDelete = ({ key, rangeEnd }: pb.DeleteRangeRequest): KeyRange[] => [keyRange(key, rangeEnd)];
 
 export function byRange({ key, rangeEnd, revision }: pb.RangeRequest): KeyRange[] {
