@@ -50,7 +50,7 @@ export interface Lease extends AsyncDisposable {
   revoke(): Promise<void>;
 }
 
-const DEFAULT_TTL_SECONDS = 60;
+export const DEFAULT_TTL_SECONDS = 60;
 /** The delay after a failed renewal. */
 const RETRY_MS = 200;
 
@@ -79,27 +79,40 @@ export async function grantLease(
     hasNewId ? 'read' : 'write',
     call,
   );
+  return keptAlive(pool, granted, requestedMs, hasNewId, signal);
+}
+
+/** Starts to renew a lease that has been granted. `hasNewId` is false if the caller has chosen its ID. */
+export function keptAlive(pool: Pool, granted: pb.LeaseGrantResponse, requestedMs: number, hasNewId: boolean, signal?: AbortSignal): Lease {
   const lost = new AbortController();
   allowManyListeners(lost.signal);
   void keepAlive(pool, granted, requestedMs, lost, signal);
-  const request = (): Promise<unknown> => pool.call(pb.Lease.methods.leaseRevoke, { id: granted.id }, 'read');
+  const sendRevocation = revokerOf(pool, granted, hasNewId);
+  const revoke = (): Promise<void> => {
+    lost.abort(new ClientError('lost', 'the lease was revoked', { isAnswer: true }));
+    return sendRevocation();
+  };
+  return { id: granted.id, ttl: granted.ttl, signal: lost.signal, revoke, [Symbol.asyncDispose]: revoke };
+}
+
+/** Returns a function like `Lease.revoke`, for a lease that nothing renews. */
+export function revokerOf(pool: Pool, { id, ttl }: pb.LeaseGrantRequest, hasNewId: boolean): () => Promise<void> {
+  const request = (): Promise<unknown> => pool.call(pb.Lease.methods.leaseRevoke, { id }, 'read');
   let retrying: Promise<unknown> | undefined;
-  const revoke = async (): Promise<void> => {
-    lost.abort(new ClientError('lost', 'the lease was revoked'));
+  return async () => {
     try {
       await request();
     } catch (error) {
       // The lease is already gone: it expired, or an earlier attempt on another member revoked it.
       if (error instanceof ClientError && error.status === 'not-found') return;
       // A caller's ID may be granted again, and a late request would then revoke the new lease.
-      const limits = { signal: pool.closed, deadlineMs: pool.clock.monotonicMs() + granted.ttl * 1000 };
+      const limits = { signal: pool.closed, deadlineMs: pool.clock.monotonicMs() + ttl * 1000 };
       const shouldRetry = (failure: unknown): boolean => classifyFailure(failure) !== 'permanent';
       if (hasNewId) retrying ??= retryAfter(error, pool, request, { ...limits, shouldRetry }).catch(() => undefined);
       // The renewals have stopped, so the lease ends in any case.
       throw error instanceof ClientError ? afterEffect(error) : error;
     }
   };
-  return { id: granted.id, ttl: granted.ttl, signal: lost.signal, revoke, [Symbol.asyncDispose]: revoke };
 }
 
 /** Renews the lease until `lost` or `stopSignal` aborts. */

@@ -6,7 +6,7 @@
 import { checkArgument, is, quote } from '@distrokv/base';
 import {
   type Contenders,
-  type Waiter,
+  type Place,
   contendersOf,
   enqueueWaiter,
   findContender,
@@ -14,11 +14,13 @@ import {
   etcdserverpb as pb,
   type mvccpb,
   put,
+  waiterKeyOf,
 } from '@distrokv/proto';
 import { allowManyListeners } from '@distrokv/env';
 import { ClientError } from './errors.ts';
 import type { KeyMonitor } from './key-monitor.ts';
 import { type Lease, grantLease } from './lease.ts';
+import { grantWithKey } from './lease-with-key.ts';
 import { LinkedSignal } from './linked-signal.ts';
 import { waitForTurn } from './local-waiters.ts';
 import { cancelledError } from './outcome.ts';
@@ -86,16 +88,14 @@ export async function acquire(
   options: HoldOptions,
 ): Promise<Leadership> {
   const { ttl, signal, onWait } = options;
-  using cancel = new LinkedSignal(signal);
-  const lease = await retryUntilResponse(
-    pool,
-    cancel.signal,
-    () => grantLease(pool, ttl === undefined ? {} : { ttl }, cancel.signal),
-    isTransientAndReachable,
-  );
+  const queue = contendersOf(toBytes(name), { skipsData: true });
+  const bytes = toBytes(value);
+  const keyOf = (id: bigint): Uint8Array => waiterKeyOf(queue, id);
+  const together = signal?.aborted === true ? undefined : await grantWithKey(pool, keyOf, bytes, ttl);
+  const lease = together?.lease ?? (await grant(pool, options));
   try {
-    const queue = contendersOf(toBytes(name), { skipsData: true });
-    const entry = await enqueue(pool, lease, queue, toBytes(value), signal);
+    const revision = together?.revision;
+    const entry = revision === undefined ? await enqueue(pool, lease, queue, bytes, signal) : { key: keyOf(lease.id), revision };
     const lost = lossSignal(monitor, entry, lease);
     using done = new LinkedSignal(signal, lost);
     const waitForDelete = (key: Uint8Array, afterRevision: number): Promise<void> => {
@@ -113,12 +113,18 @@ export async function acquire(
   }
 }
 
+async function grant(pool: Pool, { ttl, signal }: HoldOptions): Promise<Lease> {
+  using cancel = new LinkedSignal(signal);
+  const send = (): Promise<Lease> => grantLease(pool, ttl === undefined ? {} : { ttl }, cancel.signal);
+  return await retryUntilResponse(pool, cancel.signal, send, isTransientAndReachable);
+}
+
 /** The queue's transactions are idempotent, so they can be hedged like reads. */
 function txnUntil(pool: Pool, done: AbortSignal): (request: pb.TxnRequest) => Promise<pb.TxnResponse> {
   return (request) => retryUntilResponse(pool, done, () => pool.call(pb.KV.methods.txn, request, 'read', { signal: done }));
 }
 
-async function enqueue(pool: Pool, lease: Lease, queue: Contenders, value: Uint8Array, signal: AbortSignal | undefined): Promise<Waiter> {
+async function enqueue(pool: Pool, lease: Lease, queue: Contenders, value: Uint8Array, signal: AbortSignal | undefined): Promise<Place> {
   using done = new LinkedSignal(signal, lease.signal);
   try {
     return await enqueueWaiter(txnUntil(pool, done.signal), queue, lease.id, value);
@@ -132,7 +138,7 @@ async function enqueue(pool: Pool, lease: Lease, queue: Contenders, value: Uint8
  * Aborts when the lease is lost or the key is deleted. A lease without its key is revoked, or it would be renewed
  * forever.
  */
-function lossSignal(monitor: KeyMonitor, { key, revision }: Waiter, lease: Lease): AbortSignal {
+function lossSignal(monitor: KeyMonitor, { key, revision }: Place, lease: Lease): AbortSignal {
   if (lease.signal.aborted) return lease.signal;
   const lost = new AbortController();
   const monitoring = monitor.add(key, revision, () => {
@@ -146,7 +152,7 @@ function lossSignal(monitor: KeyMonitor, { key, revision }: Waiter, lease: Lease
   return allowManyListeners(lost.signal);
 }
 
-function createLeadership(pool: Pool, { key, revision }: Waiter, lease: Lease, signal: AbortSignal): Leadership {
+function createLeadership(pool: Pool, { key, revision }: Place, lease: Lease, signal: AbortSignal): Leadership {
   return {
     key,
     lease: lease.id,

@@ -90,7 +90,7 @@ export interface PoolOptions {
    */
   readonly localServer?: LocalServer;
   /**
-   * Generates the ID of each lease that the client keeps alive. By default the server picks it.
+   * Generates a new ID for each lease that the client keeps alive. By default the server picks it.
    *
    * @internal
    */

@@ -24,11 +24,17 @@ export const SOLE_MEMBER_OPTIONS: { readonly requestTimeoutMs: number; readonly 
 
 export function createInProcessClient(server: OwnServer, { name, env, isClustered = false, leasesEnd }: InProcessClientOptions): Client {
   const channelTo: typeof server.connect = (target) => server.connect(target);
-  const standaloneOptions = {
-    ...SOLE_MEMBER_OPTIONS,
-    leaseId: () => FIRST_LOCAL_LEASE_ID + BigInt(env.random.uint32()),
-  };
+  const standaloneOptions = { ...SOLE_MEMBER_OPTIONS, leaseId: localLeaseIds(env) };
   return createClient({ endpoints: [name], channelTo, env, leasesEnd, sharesBuffers: true, ...(!isClustered && standaloneOptions) });
+}
+
+/** A lock names its lease before that is granted, so the IDs count up. Random ones could repeat that of a live lease. */
+function localLeaseIds(env: Env): () => bigint {
+  let count: number | undefined;
+  return () => {
+    count = count === undefined ? env.random.uint32() : (count + 1) >>> 0;
+    return FIRST_LOCAL_LEASE_ID + BigInt(count);
+  };
 }
 
 /**

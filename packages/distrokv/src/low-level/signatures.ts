@@ -115,6 +115,7 @@ export const CLIENT: Signatures<api.Client> = {
   compact: { revision: is.number, options: call({ physical: flag }) },
   watch: { key, options: selecting(optional(is.options(WATCH, { internal: ['onStore', 'history'] }))) },
   lease: { options: optional(is.options({ ttl: number, id: optional(bigint), signal } satisfies Checks<api.LeaseOptions>)) },
+  leaseWithKey: {},
   leaseGrant: { ttl: is.number, options: call({ id: optional(bigint) }) },
   leaseRevoke: { id: bigint, options },
   leaseRenew: { id: bigint, options: optional(is.options({ timeoutMs: number })) },

@@ -26,14 +26,21 @@ export interface Waiter {
   readonly existing: KeyValue | undefined;
 }
 
+/** A waiter's place in the queue. */
+export type Place = Pick<Waiter, 'key' | 'revision'>;
+
 /** Returns a transaction that runs `operation` only if the waiter is still in the queue. */
-export function ifQueued({ key, revision }: Pick<Waiter, 'key' | 'revision'>, operation: pb.RequestOp): pb.TxnRequest {
+export function ifQueued({ key, revision }: Place, operation: pb.RequestOp): pb.TxnRequest {
   return { compare: [isCreatedAt(key, revision)], success: [operation], failure: [] };
+}
+
+export function waiterKeyOf(queue: Contenders, lease: bigint): Uint8Array {
+  return concatBytes([queue.key, utf8(lease.toString(16))]);
 }
 
 /** Adds a key for `lease` at the end of the queue, or returns the one that it already has. It is idempotent. */
 export async function enqueueWaiter(txn: Txn, queue: Contenders, lease: bigint, value: Uint8Array): Promise<Waiter> {
-  const key = concatBytes([queue.key, utf8(lease.toString(16))]);
+  const key = waiterKeyOf(queue, lease);
   const request = { compare: [isCreatedAt(key, 0)], success: [put(key, value, lease)], failure: [get(key)] };
   const { header = pb.ResponseHeader.create(), responses } = await txn(request);
   const existing = firstKeyValue(responses[0]);
@@ -47,7 +54,7 @@ export async function enqueueWaiter(txn: Txn, queue: Contenders, lease: bigint, 
 export async function waitUntilFirst(
   txn: Txn,
   queue: Contenders,
-  waiter: Waiter,
+  waiter: Place,
   waitForDelete: (key: Uint8Array, afterRevision: number) => Promise<void>,
 ): Promise<number | undefined> {
   // After the whole prefix is deleted, no waiter has a predecessor. Each read therefore checks the waiter's own key.

@@ -34,6 +34,7 @@ const CLIENT: ClientCalls = {
   search: ({ client, call, newName }) => client.search(newName(), call),
   compact: { fails: ({ client, call }) => client.compact(2 ** 50, call) },
   lease: async ({ client, call }) => (await client.lease({ ttl: TTL, ...call })).revoke(),
+  leaseWithKey: async ({ client, newName }) => (await client.leaseWithKey(utf8(newName()), TTL))?.lease.revoke(),
   leaseGrant: ({ client, call }) => client.leaseGrant(TTL, call),
   leaseRevoke: async (stage) => stage.client.leaseRevoke(await granted(stage), stage.call),
   leaseRenew: async (stage) => stage.client.leaseRenew(await granted(stage)),
