@@ -11,11 +11,11 @@ import { Model, keyName, keyspaces, randomOperations, textOf, versionsOf, writeT
 import { seededTest } from '../test-support/seeds.ts';
 import { isSoak, slowTest } from '../test-support/scale.ts';
 
-/** Returns an in-memory environment whose clock makes every read appear to take a millisecond. */
+/** Returns an in-memory environment whose clock makes every read appear to take a millisecond, half of it for decoding. */
 function slowEnv(seed: number): MemoryEnv {
   const env = createMemoryEnv({ seed });
   let ms = 0;
-  return { ...env, clock: { ...env.clock, monotonicMs: () => ++ms } };
+  return { ...env, clock: { ...env.clock, monotonicMs: () => (ms += 0.5) } };
 }
 
 /**
