@@ -16,6 +16,7 @@ const RECORDS = fileURLToPath(new URL('app/records.mjs', import.meta.url));
 /** Maps the sides of each comparison to the headings of their columns. */
 const SIDES = {
   open: { open: 'DistroKV', sqlite: 'SQLite' },
+  rest: { open: 'DistroKV', sqlite: 'SQLite' },
   blocking: { blocking: 'DistroKV, `blocking`', sqlite: 'SQLite, `FULL`' },
   periodic: { periodic: 'DistroKV, `periodic`', normal: 'SQLite, `NORMAL`' },
   connect: { connect: 'DistroKV', redis: 'Redis' },
@@ -36,6 +37,7 @@ const WRITES = ['set1', 'set64', 'setEvents', 'transfer1', 'transfer64'];
 const LOADS = { blocking: ['get1', ...WRITES], periodic: ['get1', ...WRITES], batching: READS };
 const METRICS = {
   startMs: 'Process start to first read (ms)',
+  coldReadsMs: 'The next 1,000 reads, with empty caches (ms)',
   get1: 'Reads per second, 1 caller',
   get64: 'Reads per second, 64 callers',
   getEvents: 'Reads per second, 64 callers in separate events',
@@ -56,25 +58,29 @@ const INDEX_METRICS = {
   write64: 'Writes per second that change both indexes, 64 callers',
   backfillS: 'Building both indexes (s)',
 };
+const REST_METRICS = {
+  burstMiB: "The application's memory after the burst (MiB)",
+  restedMiB: 'Its memory a minute later (MiB)',
+};
 const BACKFILL_METRICS = { backfillS: 'Time (s)', backfillCpuS: 'CPU time (s)', backfillMiB: 'Peak RSS (MiB)' };
 const RATES = [...READS, ...WRITES, 'list', 'load', 'find', 'page', 'write64'];
 const BACKFILL_SCALE = 10;
 
-export const description = `An application loads JSON records of about 300 bytes, restarts, and makes one kind of call at a time. It uses the
-bundled package. "open" compares with node:sqlite in WAL mode with "synchronous=FULL". "blocking" and "periodic" compare
-those values of the option "sync" with "FULL" and "NORMAL". "connect" compares with Redis with "appendfsync always" through
-ioredis; install that first with "npm --prefix bench ci". "batching" adds "batchGets" and ioredis's automatic pipelining.
-"indexes" compares records with a unique and a composite index with node:sqlite. "backfill" builds those indexes for ten
-times as many records.`;
+export const description = `An application loads JSON records of about 300 bytes, restarts, and makes one kind of call at a
+time. It uses the bundled package. "open" compares with node:sqlite in WAL mode with "synchronous=FULL", and "rest" does so
+for the memory a minute after a burst. "blocking" and "periodic" compare those values of the option "sync" with "FULL" and
+"NORMAL". "connect" compares with Redis with "appendfsync always" through ioredis; install that first with "npm --prefix
+bench ci". "batching" adds "batchGets" and ioredis's automatic pipelining. "indexes" compares records with a unique and a
+composite index with node:sqlite. "backfill" builds those indexes for ten times as many records.`;
 
 export const conditions = ({ keys }) =>
   `An application has ${formatNumber(keys)} JSON records of about 300 bytes, and makes one kind of call at a time. Unless a heading ` +
   'says otherwise, every write is synced before it returns: SQLite runs in WAL mode with `synchronous=FULL`, and Redis with ' +
   '`appendfsync always`. A server is a single member. A caller makes its next call as soon as the last has returned, or in a ' +
-  'separate event, as the handlers of a web server do.';
+  'separate event, as the handlers of a web server do. Each rate follows a warm-up, by the end of which most records are cached.';
 
 export const options = {
-  only: list('comparisons', ['open', 'blocking', 'periodic', 'connect', 'batching', 'indexes', 'backfill']),
+  only: list('comparisons', ['open', 'rest', 'blocking', 'periodic', 'connect', 'batching', 'indexes', 'backfill']),
   keys: integer('records, a multiple of 1,000', 200_000, { min: 1000 }),
   seconds: number('duration of each measurement, and of its warm-up', 1.5),
   rounds: integer('rounds', 3),
@@ -94,6 +100,7 @@ export async function run(settings, results) {
   for (const comparison of settings.only) {
     const job = { packageDirectory: directory.path, keys: settings.keys, seconds: settings.seconds };
     const [servers, measureSide] = {
+      rest: [['open', 'sqlite'], (store) => measure({ ...job, store }, settings, ['load', 'rest'])],
       indexes: [['open', 'sqlite'], (store) => measureRecords({ ...job, store }, ['load', 'backfill', 'run'])],
       backfill: [
         ['large', 'small'],
@@ -108,11 +115,11 @@ export async function run(settings, results) {
   }
 }
 
-async function measure(job, { distrokv, redis }) {
+async function measure(job, { distrokv, redis }, steps = ['load', 'start', 'run']) {
   const start = { connect: () => startCluster(distrokv), redis: () => startRedis(redis) }[job.store];
   await using server = await start?.();
   using directory = temporaryDirectory();
-  return await runSteps(APPLICATION, { ...job, place: server?.endpoints[0] ?? directory.path }, ['load', 'start', 'run']);
+  return await runSteps(APPLICATION, { ...job, place: server?.endpoints[0] ?? directory.path }, steps);
 }
 
 async function measureRecords(job, steps) {
@@ -143,6 +150,7 @@ export function format(rows) {
     table(heading, rows[name], SIDES[name], Object.fromEntries(LOADS[name].map((load) => [load, METRICS[load]])));
   return joinParagraphs([
     table('Embedded', rows.open, SIDES.open, METRICS),
+    table('Embedded, after a burst of reads and writes', rows.rest, SIDES.rest, REST_METRICS),
     optionTable('Embedded, syncing on the event loop', 'blocking'),
     optionTable('Embedded, syncing later', 'periodic'),
     table('Embedded, with two indexes', rows.indexes, SIDES.open, INDEX_METRICS),

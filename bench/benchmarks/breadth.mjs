@@ -40,7 +40,7 @@ the peer's in turn. "open" and "guest" compare with node:sqlite and the sqlite3 
 /** @param {Settings} settings */
 export const conditions = ({ cpu }) =>
   `The figures are ${cpu ? 'CPU times' : 'times'} in milliseconds unless a row names another unit, so a ratio above 1 is a loss. ` +
-  'Records have about 300 bytes, and every write is synced on all sides.';
+  'Records have about 300 bytes, and every write is synced on all sides. A row that begins with "cold" has no warm-up.';
 
 export const options = {
   stores: list('ways to use the store', Object.keys(STORES)),
@@ -50,7 +50,7 @@ export const options = {
   sizes: list('"large" has --keys records, and "small" a tenth of them', ['small', 'large']),
   sides: list('what to measure', ['distrokv', 'peer']),
   commit: string('REVISION', 'also measure this commit, such as the previous release'),
-  ms: integer('milliseconds for which a call is repeated, after four times as many of warm-up', 400),
+  ms: integer('milliseconds for which a call is repeated, after 4 to 20 times as many of warm-up', 400),
   rounds: integer('rounds', 3),
   cpu: flag('count the CPU time of the client and the server, instead of the time that passes'),
   etcd: comparisonOptions.etcd,

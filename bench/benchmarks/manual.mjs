@@ -21,12 +21,12 @@ export const PARTS = {
   light: ['--only', 'steady,put-leader,put-follower,idle'],
   tenants: ['--nice', '19', '--seconds', '3', '--warmup', '8'],
   honest: [],
-  app: ['--only', 'open,blocking,periodic,connect,batching,indexes'],
+  app: ['--only', 'open,rest,blocking,periodic,connect,batching,indexes'],
   queue: ['--only', 'bullmq', '--scenarios', 'backlog,backlog-warm'],
   migration: [],
   large: [],
   'large-cluster': [],
-  breadth: ['--rounds', '1'],
+  breadth: [],
 };
 
 export const description = `Runs each benchmark that the manual shows with --save, and then "report". Commit the source first, and run nothing

@@ -2,11 +2,14 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { inOwnEvent, rate } from './rate.mjs';
 
 const BATCH = 1000;
 const PAGE = 100;
+const COLD_READS = 1000;
+const REST_MS = 60_000;
 const job = JSON.parse(process.argv[2]);
 const key = (i) => `user/${String(i).padStart(8, '0')}`;
 const anyKey = () => key(Math.floor(Math.random() * (job.keys - PAGE)));
@@ -84,7 +87,17 @@ const steps = {
   },
   async start(store) {
     if ((await store.get(key(1))).balance !== 100) throw new Error('read a wrong value');
-    return { startMs: performance.now(), startMiB: rssMiB() };
+    const started = { startMs: performance.now(), startMiB: rssMiB() };
+    const firstMs = performance.now();
+    for (let i = 0; i < COLD_READS; i++) await store.get(anyKey());
+    return { ...started, coldReadsMs: performance.now() - firstMs };
+  },
+  async rest(store) {
+    await rate(job.seconds, 64, () => store.get(anyKey()));
+    await rate(job.seconds, 64, () => store.set(anyKey(), record(0)));
+    const burstMiB = rssMiB();
+    await sleep(REST_MS);
+    return { burstMiB, restedMiB: rssMiB() };
   },
   async run(store) {
     const list = async () => {

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { key, record, runCommand, runProgram, times } from './records.mjs';
 
-/** @import { Call, Job, Store } from './types.js' */
+/** @import { Call, Invoices, Job, Store } from './types.js' */
 
 /** @type {(job: Job) => Promise<Partial<Store>>} */
 export async function openStore({ store, directory, server, packageDirectory }) {
@@ -33,9 +33,6 @@ export async function openStore({ store, directory, server, packageDirectory }) 
       const library = await import(${JSON.stringify(urlOf('distrokv'))});
       const kv = await library.${method}(${JSON.stringify(place)}, ${JSON.stringify({ ...options, ...more })});
       await kv.get('users/${key(1)}')`);
-  // An earlier commit may lack these features, which came in one release.
-  /** @param {Partial<Store>} operations */
-  const later = (operations) => ('purge' in kv ? operations : {});
 
   if (store === 'command' || store === 'etcd') {
     const [online, offline] = store === 'etcd' ? ['etcdctl', 'etcdutl'].map((tool) => runCommand.bind(null, tool)) : [distrokv, distrokv];
@@ -49,7 +46,7 @@ export async function openStore({ store, directory, server, packageDirectory }) 
       restoreSnapshot: () => offline('snapshot', 'restore', snapshot, '--data-dir', restored),
     };
   }
-  const common = { ...calls, start: startWith({}), ...later({ purge: () => kv.purge(), workflows: () => workflows(kv, library) }) };
+  const common = { ...calls, start: startWith({}), purge: () => kv.purge(), workflows: () => workflows(kv, library) };
   if (store !== 'open') return common;
   return {
     ...common,
@@ -58,14 +55,15 @@ export async function openStore({ store, directory, server, packageDirectory }) 
     saveSnapshot: () => kv.saveSnapshot(snapshot),
     restoreSnapshot: () => distrokv('snapshot', 'restore', snapshot, '--data-dir', restored),
     export: () => distrokv('export', 'users/', '-o', exported, '--data-dir', data),
-    createEmpty: async () => (await library.open(restored)).close(),
+    createEmpty: () =>
+      runProgram(`
+        const { open } = await import(${JSON.stringify(urlOf('distrokv'))});
+        await (await open(${JSON.stringify(restored)})).close()`),
     import: () => distrokv('import', exported, '--data-dir', restored),
     backUp: async () => (await library.open(data, { backup: { to: backup } })).close(),
     restoreBackup: () => distrokv('restore', backup, '--data-dir', restored),
-    ...later({
-      startReadOnly: startWith({ readOnly: true }),
-      rollBackIndexes: () => distrokv('index', 'rollback', 'users/', '--data-dir', data),
-    }),
+    startReadOnly: startWith({ readOnly: true }),
+    rollBackIndexes: () => distrokv('index', 'rollback', 'users/', '--data-dir', data),
   };
 }
 
@@ -82,6 +80,7 @@ function typedCalls(kv, { json, bytes, strict, indexed, sessionStore }, importPa
     close: () => kv.close(),
     get: (k) => users.get(k),
     getMany: (keys) => users.getMany(keys),
+    set: (k, value) => users.set(k, value),
     setMany: (pairs) => users.setMany(pairs),
     count: (prefix) => users.count({ prefix }),
     scan: (reverse) => users.list({ reverse }),
@@ -90,6 +89,10 @@ function typedCalls(kv, { json, bytes, strict, indexed, sessionStore }, importPa
     page: async (from, limit, reverse) => (await users.list({ [reverse ? 'lte' : 'gte']: from, limit, reverse }).page()).items,
     live: (lt) => users.live({ lt }),
     update: (k, change) => users.update(k, change),
+    updateBoth: (first, second, change) =>
+      users.transaction(async (/** @type {any} */ tx) => {
+        for (const k of [first, second]) tx.set(k, change(await tx.get(k)));
+      }),
     increment: (k) => misc.increment(k),
     clear: (gte) => users.clear({ gte }),
     space: async (codec, schema) => kv.space(`${codec}/`, await codecs[codec](schema)),
@@ -120,9 +123,10 @@ function typedCalls(kv, { json, bytes, strict, indexed, sessionStore }, importPa
     groupCounts: (group) => jobs.counts({ group }),
     groupPage: (group, limit) => jobs.list('waiting', { group, limit }).page(),
     async firstJob() {
-      const stop = new AbortController();
-      await new Promise((resolve) => jobs.work(resolve, { signal: stop.signal }));
-      stop.abort();
+      const started = Promise.withResolvers();
+      const worker = jobs.work(started.resolve);
+      await started.promise;
+      return () => worker[Symbol.asyncDispose]();
     },
     sendAt: (i, atMs) => delayed.send({ i }, { delay: new Date(atMs) }),
     workDelayed: (handler) => delayed.work(handler, { concurrency: 50 }),
@@ -135,6 +139,25 @@ function typedCalls(kv, { json, bytes, strict, indexed, sessionStore }, importPa
     indexCount: (gte, lt) => table.by.team.count({ gte, lt }),
     indexClear: (team) => table.by.team.clear({ key: team }),
     dropIndexes: () => kv.clear({ prefix: 'users.index/' }),
+    // The previous release has neither filters nor totals.
+    ...('sum' in table.by.team && { invoices: () => invoices(kv, { indexed, json }) }),
+  };
+}
+
+/** @type {(kv: any, library: any) => Promise<Invoices>} */
+async function invoices(kv, { indexed, json }) {
+  /** @type {Record<string, { key: (invoice: any) => unknown, sum?: string }>} */
+  const indexes = {
+    tenant: { key: (invoice) => invoice.tenant },
+    revenue: { key: (invoice) => [invoice.tenant, invoice.cents], sum: 'number' },
+  };
+  const table = indexed(kv.space('invoices/', json()), { version: 1, indexes });
+  await table.migrate();
+  return {
+    setMany: (pairs) => table.setMany(pairs),
+    pageWith: (tenant, cents, limit) =>
+      table.by.tenant.list({ key: tenant, limit, where: (/** @type {any} */ invoice) => invoice.cents === cents }).toArray(),
+    sum: (tenant) => table.by.revenue.sum({ prefix: [tenant] }),
   };
 }
 

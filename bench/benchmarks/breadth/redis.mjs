@@ -45,6 +45,7 @@ export async function openStore({ server }) {
     close() {},
     get: async (k) => JSON.parse(await redis.get(k)),
     getMany,
+    set: (k, value) => redis.set(k, JSON.stringify(value)),
     setMany: (pairs) =>
       redis
         .multi()
@@ -101,7 +102,12 @@ export async function openStore({ server }) {
     send: (i) => jobs.add('job', { i }),
     jobCounts: () => jobs.getJobCounts(),
     jobPage: (limit) => jobs.getWaiting(0, limit - 1),
-    firstJob: () => new Promise((resolve) => void new Worker('jobs', async () => resolve(undefined), { connection })),
+    async firstJob() {
+      const started = Promise.withResolvers();
+      const worker = new Worker('jobs', async () => started.resolve(undefined), { connection });
+      await started.promise;
+      return () => worker.close();
+    },
     sendAt: (i, atMs) => delayed.add('job', { i }, { delay: atMs - Date.now() }),
     workDelayed: (handler) => new Worker('delayed', async () => handler(), { connection, concurrency: 50, removeOnComplete: { count: 0 } }),
 

@@ -8,11 +8,13 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { memoryMiB } from '../../lib/procfs.mjs';
+import { median } from '../../lib/statistics.mjs';
 import { below, key, load, record, repeat, times } from './records.mjs';
 
-/** @import { Context, Measure, Pairs, Space, Store } from './types.js' */
+/** @import { Context, Invoices, Measure, Pairs, Space, Store } from './types.js' */
 
 const GROUPS = 1000;
+const WORKERS = 15;
 const DELAYED_JOBS = 5000;
 const WEEK_MS = 7 * 24 * 3_600_000;
 const SESSION = { cookie: { maxAge: WEEK_MS, expires: new Date(Date.now() + WEEK_MS) }, user: record(0) };
@@ -38,6 +40,9 @@ const anyRecord = (t, i = below(t.keys)) => [key(i), record(i)];
  * @type {(t: Context) => Pairs[number]}
  */
 const movedRecord = (t) => [key(below(t.keys)), { ...record(below(100)), email: `${Math.random()}@example.com` }];
+
+/** @param {{ balance: number }} user */
+const richer = (user) => ({ ...user, balance: user.balance + 1 });
 
 /** @type {(items: AsyncIterable<unknown> | Iterable<unknown>, expected: number) => Promise<void>} */
 async function drain(items, expected) {
@@ -80,9 +85,14 @@ async function fill(prefix, write) {
   return () => prefix + key(below(100));
 }
 
+// The first calls of a process. On a server, the rows before have not yet filled any cache either.
+shortRow('cold: first 1,000 gets', 'get', (s, t) => t.once(() => repeat(1000, 1, () => s.get(anyKey(t)))));
+row('cold: first 100 updates', 'update', (s, t) => t.once(() => repeat(100, 1, () => s.update(anyKey(t), richer))));
+row('cold: first page of 20', 'page', (s, t) => t.once(() => s.page(anyKey(t), 20, false)));
+
 // Reads.
-row('count all, first', 'count', (s, t) => t.once(async () => assert.equal(await s.count(), t.keys)));
-shortRow('count all, again', 'count', async (s, t) => {
+row('cold: count all', 'count', (s, t) => t.once(async () => assert.equal(await s.count(), t.keys)));
+shortRow('count all', 'count', async (s, t) => {
   await s.count();
   return t.each(() => s.count());
 });
@@ -110,6 +120,11 @@ row(
   'start, read-only',
   'startReadOnly',
   offline((s, t) => t.each(s.startReadOnly)),
+);
+row(
+  'start of a new store',
+  'createEmpty',
+  offline((s, t) => t.once(s.createEmpty)),
 );
 row(
   'disk per record (bytes)',
@@ -162,8 +177,11 @@ shortRow(
 );
 
 // Writes.
+shortRow('set', 'set', (s, t) => t.each(() => s.set(...anyRecord(t))));
+row('set, 64 callers', 'set', (s, t) => t.each(() => s.set(...anyRecord(t)), 64));
 shortRow('setMany of 100', 'get', (s, t) => t.each(() => s.setMany(times(100, () => anyRecord(t)))));
-shortRow('update', 'update', (s, t) => t.each(() => s.update(anyKey(t), (user) => ({ ...user, balance: user.balance + 1 }))));
+shortRow('update', 'update', (s, t) => t.each(() => s.update(anyKey(t), richer)));
+row('transaction of two records', 'updateBoth', (s, t) => t.each(() => s.updateBoth(anyKey(t), anyKey(t), richer)));
 row('increment', 'increment', (s, t) => t.each(() => s.increment('total')));
 row('increment, 64 callers', 'increment', (s, t) => t.each(() => s.increment('total'), 64));
 row('close after rewriting a tenth', 'isEmbedded', async (s, t) => {
@@ -204,12 +222,17 @@ for (const codec of /** @type {const} */ (['strict', 'cbor'])) {
   );
 }
 for (const [label, size] of Object.entries({ '100 kB': 1e5, '1 MB': 1e6 })) {
-  /** @type {(space: Space, t: Context, value?: Uint8Array) => Promise<number>} */
-  const write = (space, t, value = randomBytes(size)) => prepare(t, label, () => repeat(100, 1, (i) => space.set(`${size}/${i}`, value)));
-  row(`set ${label}`, 'space', async (s, t) => (await write(await s.space('bytes'), t)) / 100);
+  /** @type {(space: Space, value?: Uint8Array) => Promise<void>} */
+  const write = (space, value = randomBytes(size)) => repeat(100, 1, (i) => space.set(`${size}/${i}`, value));
+  // Thousands of calls would write gigabytes, so the warm-up is as short as the measurement.
+  row(`set ${label}`, 'space', async (s, t) => {
+    const space = await s.space('bytes');
+    await prepare(t, label, () => write(space));
+    return (await t.once(() => write(space))) / 100;
+  });
   row(`get ${label}`, 'space', async (s, t) => {
     const space = await s.space('bytes');
-    await write(space, t);
+    await prepare(t, label, () => write(space));
     return t.each(async () => assert.equal((await space.get(`${size}/${below(100)}`)).length, size));
   });
 }
@@ -294,11 +317,22 @@ row(
   'groupPage',
   queued((s, t) => t.each(() => s.groupPage(`g${below(GROUPS)}`, 20))),
 );
-row(
-  'queue: first job of a worker',
-  'firstJob',
-  queued((s, t) => t.once(s.firstJob)),
-);
+/**
+ * Returns the median time in which a new worker gets its first job. Unlike a mean, that leaves out the cold start of the first.
+ *
+ * @type {(s: Store, t: Context) => Promise<number>}
+ */
+async function timeFirstJob(s, t) {
+  const durations = [];
+  for (let i = 0; i < WORKERS; i++) {
+    /** @type {(() => unknown) | undefined} */
+    let stop;
+    durations.push(await t.once(async () => (stop = await s.firstJob())));
+    await stop?.();
+  }
+  return median(durations);
+}
+row('queue: first job of a worker', 'firstJob', queued(timeFirstJob));
 shortRow('queue: 5,000 delayed jobs', 'sendAt', async (s, t) => {
   const atMs = Date.now() + 2000;
   await repeat(DELAYED_JOBS, 64, (i) => s.sendAt(i, atMs));
@@ -337,7 +371,7 @@ row(
   indexed((s, t) => t.each((i) => s.indexCount(i % 100, (i % 100) + 1))),
 );
 row(
-  'index: count all, again',
+  'index: count all',
   'index',
   indexed(async (s, t) => {
     assert.equal(await s.indexCount(0, 100), t.keys);
@@ -365,6 +399,27 @@ row(
   indexed((s, t) => t.once(() => s.indexClear(7))),
 );
 row('index: rollback', 'rollBackIndexes', indexed(offline((s, t) => t.once(s.rollBackIndexes))));
+
+// Queries on a tenth as many invoices as there are records, of which each tenant has a thousand.
+/** @type {(query: (invoices: Invoices, tenant: number) => unknown) => Measure} */
+const invoiced = (query) => async (s, t) => {
+  const invoices = await s.invoices();
+  const tenants = t.keys / 10_000;
+  /** @type {(pair: Pairs[number]) => Pairs[number]} */
+  const invoiceOf = ([k]) => [k, { ...record(0), tenant: Number(k) % tenants, cents: Math.floor(Number(k) / tenants) % 10 }];
+  await prepare(t, 'invoices', () => load((pairs) => invoices.setMany(pairs.map(invoiceOf)), t.keys / 10));
+  return t.each(() => query(invoices, below(tenants)));
+};
+row(
+  'index: page of 20, one in ten matches',
+  'invoices',
+  invoiced(async (invoices, tenant) => assert.equal((await invoices.pageWith(tenant, 9, 20)).length, 20)),
+);
+row(
+  'index: sum of 1,000',
+  'invoices',
+  invoiced(async (invoices, tenant) => assert.equal(await invoices.sum(tenant), 4500)),
+);
 
 // Deletions.
 /** @type {Measure} */

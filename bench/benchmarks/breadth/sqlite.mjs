@@ -5,11 +5,11 @@ import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { handMade } from './hand-made.mjs';
-import { key, record, runCommand, runProgram } from './records.mjs';
+import { key, record, runProgram } from './records.mjs';
 
 /** @import { Job, Pairs, Store } from './types.js' */
 
-const { DatabaseSync } = createRequire(import.meta.url)('node:sqlite');
+const { DatabaseSync, backup: backUp } = createRequire(import.meta.url)('node:sqlite');
 
 const USERS = 'users (k text primary key, v text) without rowid';
 const SCHEMA = `
@@ -22,8 +22,26 @@ const SCHEMA = `
   create table if not exists jobs (id integer primary key, grp, due, v);
   create index if not exists groups on jobs (grp);
   create index if not exists waiting on jobs (due);`;
+const INVOICES = `
+  create table if not exists invoices (k text primary key, v text) without rowid;
+  create index if not exists tenant on invoices (v->>'tenant');
+  create index if not exists revenue on invoices (v->>'tenant', v->>'cents');`;
 const DROP_INDEXES = 'drop index if exists email; drop index if exists team';
 const HOUR_MS = 3_600_000;
+
+/** @param {string} path */
+function syncFile(path) {
+  const descriptor = fs.openSync(path);
+  fs.fsyncSync(descriptor);
+  fs.closeSync(descriptor);
+}
+
+/**
+ * Runs the `sqlite3` command from a Node process, because DistroKV's commands have to start Node too.
+ *
+ * @param {string[]} args
+ */
+const shell = (...args) => runProgram(`process.getBuiltinModule('node:child_process').execFileSync('sqlite3', ${JSON.stringify(args)})`);
 
 /** @type {(job: Job) => Partial<Store>} */
 export function openStore({ directory }) {
@@ -83,17 +101,21 @@ export function openStore({ directory }) {
     sql('delete from holders where name = ? and holder = ?').run(name, process.pid);
   }
 
+  // SQLite neither writes nor syncs a row that stays the same, so each touch needs a new deadline.
+  let touches = 0;
+
   return {
     ...handMade({
       read,
       write,
       writeMany: (pairs) => inOneTransaction(pairs, write),
-      touch: (k) => sql('update misc set expires = ? where k = ?').run(Date.now() + HOUR_MS, k),
+      touch: (k) => sql('update misc set expires = ? where k = ?').run(Date.now() + HOUR_MS + ++touches, k),
     }),
     isEmbedded: true,
     close: () => db.isOpen && db.close(),
     get,
     getMany: (keys) => keys.map(get),
+    set,
     setMany,
     count: (prefix = '') => single('select count(*) from users where k >= ? and k < ?', prefix, `${prefix}~`),
     scan: (reverse) =>
@@ -108,6 +130,7 @@ export function openStore({ directory }) {
         .map(pairOf),
     live: (lt) => new Map(sql('select k, v from users where k < ?').iterate(lt).map(pairOf)),
     update: (k, change) => atomically(() => set(k, change(get(k)))),
+    updateBoth: (first, second, change) => atomically(() => [first, second].forEach((k) => set(k, change(get(k))))),
     increment: (k) => increment(k),
     clear: (gte) => sql('delete from users where k >= ?').run(gte),
     purge: () => db.exec('vacuum; pragma wal_checkpoint(truncate)'),
@@ -135,7 +158,7 @@ export function openStore({ directory }) {
     jobPage: (limit) => sql('select * from jobs order by due limit ?').all(limit),
     groupCounts: (group) => single('select count(*) from jobs where grp = ?', group),
     groupPage: (group, limit) => sql('select * from jobs where grp = ? limit ?').all(group, limit),
-    firstJob: () => take(0),
+    firstJob: () => void take(0),
     sendAt: (i, atMs) => send(i, null, atMs),
     workDelayed(handler) {
       while (take(1)) handler();
@@ -153,17 +176,38 @@ export function openStore({ directory }) {
     indexCount: (gte, lt) => single("select count(*) from users where v->>'team' >= ? and v->>'team' < ?", gte, lt),
     indexClear: (team) => sql("delete from users where v->>'team' = ?").run(team),
     dropIndexes: () => db.exec(DROP_INDEXES),
-    rollBackIndexes: () => runCommand('sqlite3', file, DROP_INDEXES),
+    rollBackIndexes: () => shell(file, DROP_INDEXES),
+    invoices() {
+      db.exec(INVOICES);
+      return {
+        setMany: (pairs) => inOneTransaction(pairs, (k, v) => sql('replace into invoices values (?, ?)').run(k, JSON.stringify(v))),
+        pageWith: (tenant, cents, limit) =>
+          sql("select k, v from invoices indexed by tenant where v->>'tenant' = ? and v->>'cents' = ? order by k limit ?")
+            .all(tenant, cents, limit)
+            .map(pairOf),
+        sum: (tenant) => single("select sum(v->>'cents') from invoices indexed by revenue where v->>'tenant' = ?", tenant),
+      };
+    },
 
     start: startWith({}),
     startReadOnly: startWith({ readOnly: true }),
-    du: () => runCommand('sqlite3', file, 'select count(*), sum(length(k) + length(v)) from users'),
-    saveSnapshot: () => sql('vacuum into ?').run(snapshot),
-    restoreSnapshot: () => runCommand('sqlite3', restored, `.restore ${snapshot}`),
-    export: () => runCommand('sqlite3', '-csv', file, `.output ${exported}`, 'select * from users'),
-    createEmpty: () => runCommand('sqlite3', restored, `create table ${USERS}`),
-    import: () => runCommand('sqlite3', '-csv', restored, `.import ${exported} users`),
-    backUp: () => runCommand('sqlite3', file, `.backup ${backup}`),
-    restoreBackup: () => runCommand('sqlite3', restored, `.restore ${backup}`),
+    du: () => shell(file, 'select count(*), sum(length(k) + length(v)) from users'),
+    saveSnapshot() {
+      sql('vacuum into ?').run(snapshot);
+      syncFile(snapshot);
+    },
+    restoreSnapshot: () => shell(restored, `.restore ${snapshot}`),
+    export() {
+      shell('-csv', file, `.output ${exported}`, 'select * from users');
+      syncFile(exported);
+    },
+    createEmpty: () => shell(restored, `pragma journal_mode=wal; create table ${USERS}`),
+    import: () => shell('-csv', restored, `.import ${exported} users`),
+    async backUp() {
+      using source = new DatabaseSync(file);
+      await backUp(source, backup, { rate: 2 ** 30 });
+      syncFile(backup);
+    },
+    restoreBackup: () => shell(restored, `.restore ${backup}`),
   };
 }

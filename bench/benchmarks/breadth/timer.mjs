@@ -7,8 +7,10 @@ import { repeat } from './records.mjs';
 /** @import { Job, Timer } from './types.js' */
 
 const MS_PER_TICK = 10;
-/** V8 optimizes a function only after thousands of calls, and a write takes about half a millisecond. */
-const WARM_UP_FACTOR = 4;
+/** V8 optimizes a function only after thousands of calls, so a warm-up is measured in calls. */
+const WARM_UP_CALLS = 5000;
+/** The shortest and the longest warm-up, as multiples of the time for which a call is then measured. */
+const WARM_UP_FACTOR = { least: 4, most: 20 };
 /** A store that uses less CPU time than this between two samples has no work left. */
 const IDLE_MS = 30;
 
@@ -34,12 +36,17 @@ export function createTimer({ cpu, ms, server }) {
     once,
     /** Returns the time per call in the first pass that is long enough, and follows a long enough warm-up. */
     async each(call, callers = 1) {
-      const warmUpMs = WARM_UP_FACTOR * ms;
-      for (let [calls, earlierMs] = [callers, 0]; ;) {
+      const earlier = { calls: 0, ms: 0 };
+      const leastMs = WARM_UP_FACTOR.least * ms;
+      for (let calls = callers; ;) {
         const passMs = await once(() => repeat(calls, callers, call));
+        // A call that takes long enough to be measured alone does its work in a loop, and so needs no thousands of repetitions.
+        const hasRunOften = earlier.calls >= WARM_UP_CALLS || calls === callers;
+        const isWarm = earlier.ms >= (hasRunOften ? leastMs : WARM_UP_FACTOR.most * ms);
         // A single call that outlasts the warm-up has warmed itself up.
-        if (earlierMs >= warmUpMs ? passMs >= ms : calls === callers && passMs >= warmUpMs) return passMs / calls;
-        earlierMs += passMs;
+        if (isWarm ? passMs >= ms : calls === callers && passMs >= leastMs) return passMs / calls;
+        earlier.calls += calls;
+        earlier.ms += passMs;
         if (passMs < ms) calls *= 2;
       }
     },

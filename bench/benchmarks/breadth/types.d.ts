@@ -32,6 +32,13 @@ export interface Space {
   setMany: (pairs: Pairs) => unknown;
 }
 
+export interface Invoices {
+  setMany: (pairs: Pairs) => unknown;
+  /** Reads a tenant's invoices in the order of their keys, and keeps those with this amount. */
+  pageWith: (tenant: number, cents: number, limit: number) => Promise<unknown[]> | unknown[];
+  sum: (tenant: number) => unknown;
+}
+
 /** Every operation that a row can need. A store has only some of them. */
 export interface Store {
   isEmbedded: true;
@@ -39,6 +46,7 @@ export interface Store {
 
   get: (key: string) => unknown;
   getMany: (keys: string[]) => unknown;
+  set: (key: string, value: unknown) => unknown;
   setMany: (pairs: Pairs) => unknown;
   count: (prefix?: string) => unknown;
   scan: (reverse: boolean) => AsyncIterable<unknown> | Iterable<unknown>;
@@ -47,6 +55,8 @@ export interface Store {
   page: (from: string, limit: number, reverse: boolean) => Promise<unknown[]> | unknown[];
   live: (lt: string) => Promise<{ size: number }> | { size: number };
   update: (key: string, change: (record: { balance: number }) => unknown) => unknown;
+  /** Changes two records in one transaction. */
+  updateBoth: (first: string, second: string, change: (record: { balance: number }) => unknown) => unknown;
   increment: (key: string) => unknown;
   clear: (gte: string) => unknown;
   purge: Work;
@@ -69,7 +79,8 @@ export interface Store {
   jobPage: (limit: number) => unknown;
   groupCounts: (group: string) => unknown;
   groupPage: (group: string, limit: number) => unknown;
-  firstJob: Work;
+  /** Ends when a new worker has a job, and returns the function that stops that worker. */
+  firstJob: () => Promise<Work | undefined> | undefined;
   sendAt: (i: number, atMs: number) => unknown;
   workDelayed: (handler: () => void) => unknown;
   /** Returns a call that runs a job of three steps, and waits for its result. */
@@ -84,6 +95,7 @@ export interface Store {
   indexClear: (team: number) => unknown;
   dropIndexes?: Work;
   rollBackIndexes: Work;
+  invoices: () => Promise<Invoices> | Invoices;
 
   start: Work;
   startReadOnly: Work;
