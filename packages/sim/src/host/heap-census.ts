@@ -128,21 +128,31 @@ class Paths {
  * Returns by how many objects each place has grown, in descending order. Objects that are in both censuses are left out,
  * because their shortest path may have changed. So may that of objects which replace others, such as periodic timers. A
  * place has therefore grown no more than all places with the same last field together.
+ *
+ * V8 keeps IDs by address, so a new object can inherit the ID of a dead one, whose death then goes unnoticed. The places
+ * with the same last field must therefore also have grown in a count of all their objects.
  */
 export function growthBetween(before: Census, after: Census): [place: string, objects: number][] {
   const growth = new Map<string, number>();
+  const newByEnd = new Map<string, number>();
+  const allByEnd = new Map<string, number>();
+  const endOf = (place: string): string => place.split(' > ').slice(-2).join(' > ');
+  const add = (counts: Map<string, number>, name: string, objects: number): unknown => counts.set(name, (counts.get(name) ?? 0) + objects);
   const tally = ({ ids, placeOf, places }: Census, other: Census, sign: number): void => {
-    const [names, shared] = [places.split('\n'), new Set(other.allIds)];
+    const names = places.split('\n');
+    const ends = names.map(endOf);
+    const shared = new Set(other.allIds);
     for (const [i, id] of ids.entries()) {
-      const place = names[placeOf[i] as number] as string;
-      if (!shared.has(id)) growth.set(place, (growth.get(place) ?? 0) + sign);
+      const place = placeOf[i] as number;
+      add(allByEnd, ends[place] as string, sign);
+      if (shared.has(id)) continue;
+      add(growth, names[place] as string, sign);
+      add(newByEnd, ends[place] as string, sign);
     }
   };
   tally(after, before, 1);
   tally(before, after, -1);
-  const endOf = (place: string): string => place.split(' > ').slice(-2).join(' > ');
-  const byEnd = new Map<string, number>();
-  for (const [place, objects] of growth) byEnd.set(endOf(place), (byEnd.get(endOf(place)) ?? 0) + objects);
-  for (const [place, objects] of growth) growth.set(place, Math.min(objects, byEnd.get(endOf(place)) as number));
+  for (const [place, objects] of growth)
+    growth.set(place, Math.min(objects, newByEnd.get(endOf(place)) as number, allByEnd.get(endOf(place)) as number));
   return [...growth].filter(([, objects]) => objects > 0).sort(([, a], [, b]) => b - a);
 }
