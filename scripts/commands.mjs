@@ -11,7 +11,6 @@ import { packageLibrary } from './package/command.mjs';
 import { restoreRepositoryFiles } from './package/published-files.mjs';
 import { prepack, prepare } from './package/lifecycle.mjs';
 import { Failure, propagateExit, run } from './processes.mjs';
-import { chooseNode } from './runtime.mjs';
 import { withSetupLock } from './setup-lock.mjs';
 import { runSoak } from './soak/main.mjs';
 import { runCoverage, runTests } from './test.mjs';
@@ -21,7 +20,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 /**
  * A command needs everything to be installed and built, unless its `scope` says otherwise.
  *
- * @typedef {{ root: string, node: string }} Context
+ * @typedef {{ root: string }} Context
  * @typedef {import('./install.mjs').Scope} Scope
  * @type {Record<string, { description: string, scope?: Scope, action: (context: Context, args: string[]) => Promise<void> }>}
  */
@@ -136,14 +135,14 @@ export async function main([name, ...args]) {
     await ensureInstalled(root, scope);
     await build(root, scope);
   });
-  await command.action({ root, node: chooseNode(root) }, args);
+  await command.action({ root }, args);
 }
 
 /** Runs the `distrokv` CLI as a child process. Once it has loaded its code, it stops when this one exits, even after SIGKILL. */
-async function runCli({ root, node }, args) {
-  propagateExit(await run(node, [`${root}/packages/distrokv/bin/distrokv.mjs`, ...args], { stopsWithParent: true }));
+async function runCli({ root }, args) {
+  propagateExit(await run(process.execPath, [`${root}/packages/distrokv/bin/distrokv.mjs`, ...args], { stopsWithParent: true }));
 }
 
-async function runScript({ root, node }, script, args, options = {}) {
-  propagateExit(await run(node, [`${root}/${script}`, ...args], { cwd: root, ...options }));
+async function runScript({ root }, script, args, options = {}) {
+  propagateExit(await run(process.execPath, [`${root}/${script}`, ...args], { cwd: root, ...options }));
 }

@@ -10,7 +10,7 @@ import { testSources } from './test-files.mjs';
 const DEBOUNCE_MS = 200;
 
 /** `args` are those of `npm test`. Without a test name among them, each run selects the tests nearest to the change. */
-export async function dev({ root, node }, args) {
+export async function dev({ root }, args) {
   const changed = new Set();
   let wake = () => {};
   for (const folder of [...packagesOf(root).map(({ folder }) => `packages/${folder}/src`), 'labs/src', 'tests'])
@@ -22,7 +22,7 @@ export async function dev({ root, node }, args) {
     });
   // A separate process, so that a failed build or test ends only that run.
   const runCommand = async (command) => {
-    const { signal } = await run(node, [`${root}/scripts/run.mjs`, ...command], { cwd: root });
+    const { signal } = await run(process.execPath, [`${root}/scripts/run.mjs`, ...command], { cwd: root });
     if (signal !== null) process.kill(process.pid, signal);
   };
   const hasNames = args.some((arg) => !arg.startsWith('-'));

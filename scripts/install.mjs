@@ -3,7 +3,6 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { runNpm } from './npm.mjs';
 import { mustSucceed, log } from './processes.mjs';
-import { isRuntimePackage, pinnedNode } from './runtime.mjs';
 
 /**
  * What a command needs. The `product` is the server, the CLI and the library. `labs` adds the labs, the simulator and
@@ -23,13 +22,9 @@ export async function ensureInstalled(root, scope) {
   // An interrupted installation must not look complete. npm may also rewrite this file in place, which would change it
   // in every checkout that shares it through a hard link.
   rmSync(hiddenLockfile(root), { force: true });
-  // npm warns about the `engines` of every package in the lockfile, even of one that it omits or that runs only on the
-  // pinned Node.
+  // npm warns about the `engines` of every package in the lockfile, even of one that it omits.
   const args = [...plan.args, '--include=optional', '--ignore-scripts', '--loglevel=error'];
   mustSucceed(await runNpm(args, { cwd: root }), `\`npm ${args[0]}\``);
-  // npm puts node_modules/.bin on the PATH of its scripts. If the pinned Node cannot run here (with a different C
-  // library, for example), its link there would break every script.
-  if (pinnedNode(root) === undefined) rmSync(`${root}/node_modules/.bin/node`, { force: true });
 }
 
 /**
@@ -64,7 +59,7 @@ function differencesOf(root, found) {
     const name = path.slice(path.lastIndexOf('node_modules/') + 'node_modules/'.length);
     const installed = existsSync(`${root}/${path}`) ? found[path] : undefined;
     const isMissing = installed === undefined;
-    if (isMissing && entry.optional && (!isForThisMachine(entry) || isRuntimePackage(name))) return [];
+    if (isMissing && entry.optional && !isForThisMachine(entry)) return [];
     if (!isMissing && installed.version === entry.version && installed.integrity === entry.integrity) return [];
     return [{ name, isTool: (entry.link ? wanted[entry.resolved] : entry).dev === true, isMissing }];
   });

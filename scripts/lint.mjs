@@ -3,10 +3,10 @@ import { importViolations } from './import-rules.mjs';
 import { Failure, run, log } from './processes.mjs';
 import { TYPE_ADVICE, typeErrors } from './script-types.mjs';
 
-export async function lint({ root, node }) {
+export async function lint({ root }) {
   const failed = [];
   const check = async (name, advice, script, args) => {
-    const { code } = await run(node, [`${root}/node_modules/${script}`, ...args], { cwd: root });
+    const { code } = await run(process.execPath, [`${root}/node_modules/${script}`, ...args], { cwd: root });
     if (code !== 0) failed.push(`${name} (${advice})`);
   };
   const prettierArgs = ['--check', '--log-level=warn', '--cache', '--cache-location=.cache/prettier', '.'];
@@ -15,7 +15,7 @@ export async function lint({ root, node }) {
   const violations = importViolations(root);
   for (const line of violations) process.stdout.write(`${line}\n`);
   if (violations.length > 0) failed.push('import rules (see above)');
-  const errors = await typeErrors(root, node);
+  const errors = await typeErrors(root);
   if (errors.length > 0) {
     process.stdout.write(`${errors.join('\n')}\n\n${TYPE_ADVICE}\n`);
     failed.push('types of scripts and benchmarks (see above)');

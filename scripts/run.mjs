@@ -1,6 +1,6 @@
 // The entry point of all npm scripts: `node scripts/run.mjs COMMAND [ARGUMENTS]`, from any directory. It installs and
-// builds whatever is missing, and then runs the command on the pinned Node. It does not rely on hooks such as
-// `prestart`, because npm skips them when `ignore-scripts` is set (decisions/0003-no-hooks.md).
+// builds whatever is missing, and then runs the command. It does not rely on hooks such as `prestart`,
+// because npm skips them when `ignore-scripts` is set (decisions/0003-no-hooks.md).
 //
 // This file must parse on every Node version with ES modules, so that an old version prints a clear message instead of
 // a syntax error.

@@ -11,22 +11,20 @@ const PROJECT = 'tsconfig.scripts.json';
 export const TYPE_ADVICE = `A script or benchmark needs JSDoc types that pass the strict compiler, as in scripts/script-types.mjs.
 - If a parameter "implicitly has an 'any' type", write /** @param {string} name */ above its function.
 - If a correct call of an older function is refused, give that function its @param tags. Its file need not pass.
-- If @types/node lacks a function of the pinned Node, declare it in scripts/pinned-node.d.ts.
 Do not add the file to "exclude" in ${PROJECT}. \`npm run lint\` repeats this check.`;
 
 /**
  * Returns the compiler's errors, except for those in the excluded files.
  *
  * @param {string} root
- * @param {string} node
  * @param {string} [directory] Where the project is, if not in `root`.
  * @returns {Promise<string[]>}
  */
-export async function typeErrors(root, node, directory = root) {
+export async function typeErrors(root, directory = root) {
   /** @type {{ exclude: string[] }} */
   const { exclude } = JSON.parse(readFileSync(`${directory}/${PROJECT}`, 'utf8'));
   const compiler = [`${root}/node_modules/typescript/bin/tsc`, '--project', PROJECT, '--pretty', 'false'];
-  const { code, text } = await run(node, compiler, { cwd: directory, capture: true });
+  const { code, text } = await run(process.execPath, compiler, { cwd: directory, capture: true });
   // The further lines of an error are indented.
   const errors = text.split(/\r?\n(?! )/).filter((error) => error !== '');
   if (code !== 0 && errors.length === 0) return ['the compiler failed without a message'];

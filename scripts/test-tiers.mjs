@@ -3,7 +3,7 @@
 //
 // `npm test` needs nothing but Node. test-budgets.json has the time that each expensive file is expected to take.
 
-/** Packages whose tests are fast enough for `--quick`. The other tiers use them to check the system's Node. */
+/** Packages whose tests are fast enough for `--quick`. */
 export const quickPackages = ['base', 'env', 'raft', 'proto', 'queue-store', 'http2', 'mvcc', 'client'];
 
 /** `npm test` runs every test file in packages/ except these. */
@@ -60,7 +60,7 @@ export const defaultEndToEndTests = [
   'tests/types/report.test.ts',
 ];
 
-export const isQuick = (file) => file.startsWith('packages/') && quickPackages.includes(file.split('/')[1]);
+const isQuick = (file) => file.startsWith('packages/') && quickPackages.includes(file.split('/')[1]);
 
 const isDefault = (file) => (file.startsWith('packages/') ? !slowUnitTests.includes(file) : defaultEndToEndTests.includes(file));
 

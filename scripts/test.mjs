@@ -1,18 +1,16 @@
 // `npm test` and `npm run coverage`.
 //
-// A run of a tier (test-tiers.mjs) lints, runs the portable packages on the system's own Node (users have that one, not
-// the pinned one), and then runs the other tests on the pinned Node. Meanwhile, the simulator's tests use whatever CPU
-// time is left. The run ends with Node's summary, the simulator's result, the most expensive files and the skipped tests.
+// A run of a tier (test-tiers.mjs) lints, and then runs the tests. Meanwhile, the simulator's tests use whatever CPU time
+// is left. The run ends with Node's summary, the simulator's result, the most expensive files and the skipped tests.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { lint } from './lint.mjs';
 import { Failure, run, log } from './processes.mjs';
-import { systemNode } from './runtime.mjs';
 import { summarizeSkips, unexpectedSkips } from './skip-report.mjs';
 import { planBatches, withBatches } from './test-batches.mjs';
 import { matches, testSources } from './test-files.mjs';
-import { isQuick, quickPackages, tiers } from './test-tiers.mjs';
+import { quickPackages, tiers } from './test-tiers.mjs';
 import { budgetWarnings, formatTimes, readBudgets, saveTimes, updateBudgets } from './test-times.mjs';
 
 /** The runner's own flags. Every other option goes to `node --test`. */
@@ -35,7 +33,7 @@ npm test -- --update-budgets  make the times of this run the budgets in scripts/
 npm test -- --OPTION…   pass an option to \`node --test\`, such as --test-name-pattern='torn tail' or --test-reporter=tap
 `;
 
-export async function runTests({ root, node }, args) {
+export async function runTests({ root }, args) {
   const started = performance.now();
   if (args.includes('--help')) {
     process.stdout.write(HELP);
@@ -52,22 +50,11 @@ export async function runTests({ root, node }, args) {
   let simulator;
   // Other options select tests or name a report, which requires a single run.
   if (names.length === 0 && tier !== 'quick' && options.every((option) => option.startsWith('--test-timeout='))) {
-    simulator = runInBackground(node, root, files.filter(isSimulator));
+    simulator = runInBackground(root, files.filter(isSimulator));
     files = files.filter((file) => !isSimulator(file));
   }
-  if (names.length === 0) await lint({ root, node }).catch((error) => failed.push(error.message));
-  if (names.length === 0 && tier !== 'quick') {
-    const system = systemNode(node);
-    if (system === undefined) log('found no second Node ≥ 26, so all tests run on one version');
-    else {
-      const result = await runOnSystemNode(system, root, files.filter(isQuick));
-      if (result.code === 0) {
-        files = files.filter((file) => !isQuick(file));
-        results.push(result);
-      } else failed.push("tests on the system's Node");
-    }
-  }
-  const result = await runFiles(node, options, files, { cwd: root });
+  if (names.length === 0) await lint({ root }).catch((error) => failed.push(error.message));
+  const result = await runFiles(options, files, { cwd: root });
   if (result.code !== 0) failed.push('tests');
   results.push(result);
   if (simulator !== undefined) {
@@ -101,7 +88,7 @@ function reportTimes(root, { args, names }, times) {
 }
 
 /** Selects tests as `runTests` does, prints the coverage of each source file, and writes coverage/lcov.info. */
-export async function runCoverage({ root, node }, args) {
+export async function runCoverage({ root }, args) {
   isolateFromAws();
   const { tier, options, files } = parseArguments(root, args);
   exportTier(tier);
@@ -113,7 +100,7 @@ export async function runCoverage({ root, node }, args) {
     ...['--test-reporter=spec', '--test-reporter-destination=stdout'],
     ...['--test-reporter=lcov', '--test-reporter-destination=coverage/lcov.info'],
   ];
-  const { code } = await runFiles(node, [...coverage, ...options], files, { cwd: root });
+  const { code } = await runFiles([...coverage, ...options], files, { cwd: root });
   if (code !== 0) throw new Failure('tests failed');
   log('wrote coverage/lcov.info');
 }
@@ -162,7 +149,7 @@ function shareCompileCache() {
 }
 
 /** Resolves to the result of `run`, with the output of the reporter in skip-report.mjs as `skips`, and with `times`. */
-async function runFiles(node, options, files, runOptions) {
+async function runFiles(options, files, runOptions) {
   const directory = mkdtempSync(join(tmpdir(), 'distrokv-skips-'));
   const report = join(directory, 'skips');
   const has = (name) => options.some((option) => option.startsWith(`${name}=`));
@@ -175,7 +162,9 @@ async function runFiles(node, options, files, runOptions) {
   try {
     const root = runOptions.cwd;
     const batches = planBatches(root, files, readBudgets(root, process.env.DISTROKV_TEST_TIER));
-    const result = await withBatches(root, batches, (paths) => run(node, testArguments([...reporters, ...options], paths), runOptions));
+    const result = await withBatches(root, batches, (paths) =>
+      run(process.execPath, testArguments([...reporters, ...options], paths), runOptions),
+    );
     return { ...result, skips: readFileSync(report, { encoding: 'utf8', flag: 'a+' }) };
   } finally {
     rmSync(directory, { recursive: true });
@@ -196,14 +185,6 @@ const isSimulator = (file) => file.startsWith('packages/sim/');
  * lowest priority, they fill those gaps without delaying anything else. They can take as long as the whole run, so a
  * shorter `--test-timeout` does not apply to them.
  */
-function runInBackground(node, root, files) {
-  return runFiles(node, [], files, { cwd: root, capture: true, lowPriority: true });
-}
-
-async function runOnSystemNode(system, root, files) {
-  const result = await runFiles(system.path, [], files, { cwd: root, capture: true });
-  const { code, text } = result;
-  if (code !== 0) process.stdout.write(text);
-  log(`${quickPackages.join(', ')} on the system's Node ${system.version}: ${code === 0 ? 'passed' : 'FAILED'}`);
-  return result;
+function runInBackground(root, files) {
+  return runFiles([], files, { cwd: root, capture: true, lowPriority: true });
 }

@@ -12,11 +12,11 @@ import { setVersion, versionOf, withVersion } from './version.mjs';
 const numberOf = (version) => version.split('-')[0];
 
 /**
- * @param {{ root: string, node: string }} context
+ * @param {{ root: string }} context
  * @param {string[]} args
  */
-export async function release({ root, node }, args) {
-  if (args.join(' ') === '--record') return record({ root, node });
+export async function release({ root }, args) {
+  if (args.join(' ') === '--record') return record({ root });
   const [version, ...others] = args.filter((arg) => arg !== '--skip-soak');
   if (version === undefined || others.length > 0)
     throw new Failure('usage: npm run release -- VERSION [--skip-soak], or npm run release -- --record');

@@ -40,8 +40,8 @@ These files record what commit ${commit} (${version}) wrote. \`tests/repo/releas
 version against them. Do not regenerate them. [Releasing](../../../RELEASING.md#6-record-the-release) describes each file.
 `;
 
-/** @param {{ root: string, node: string }} context */
-export async function record({ root, node }) {
+/** @param {{ root: string }} context */
+export async function record({ root }) {
   if (digestOf(root, ['.']) === undefined)
     throw new Failure('a record belongs to the released commit, so check that out in a Git clone, without uncommitted changes');
   const commit = execFileSync('git', ['rev-parse', '--short=8', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim();
@@ -55,7 +55,7 @@ export async function record({ root, node }) {
   try {
     const writer = JSON.stringify(pathToFileURL(`${root}/tests/dist/support/record-release.js`).href);
     const code = `import(${writer}).then(({ recordRelease }) => recordRelease(process.argv[1]))`;
-    mustSucceed(await run(node, ['--eval', code, staging], { cwd: root }), 'writing the sample data');
+    mustSucceed(await run(process.execPath, ['--eval', code, staging], { cwd: root }), 'writing the sample data');
     cpSync(staging, `${root}/${directory}`, { recursive: true });
   } finally {
     rmSync(staging, { recursive: true });
@@ -63,6 +63,6 @@ export async function record({ root, node }) {
   writeFileSync(`${root}/${directory}/README.md`, readmeOf(commit, version));
   for (const [file, text] of lists) writeFileSync(`${root}/${file}`, text);
   const prettier = [`${root}/node_modules/prettier/bin/prettier.cjs`, '--write', '--log-level=warn', ...lists.keys()];
-  mustSucceed(await run(node, prettier, { cwd: root }), 'formatting');
+  mustSucceed(await run(process.execPath, prettier, { cwd: root }), 'formatting');
   log(`recorded ${version} in ${directory}; run \`npm test -- released upgrade\`, and commit the result`);
 }

@@ -24,7 +24,7 @@ A size of 0 omits those parts. A release needs every part at its default size. A
 /** A variable that is left over from debugging would shrink a part, which would still be recorded at its full size. */
 const DEBUG_VARIABLES = /^(DISTROKV_TEST_(SEEDS?|SCALE|SWEEP)|RAFT_(SEEDS|FIRST_SEED)|SEED)$/;
 
-export async function runSoak({ root, node }, args) {
+export async function runSoak({ root }, args) {
   if (args.includes('--help')) {
     process.stdout.write(HELP);
     return;
@@ -62,7 +62,7 @@ export async function runSoak({ root, node }, args) {
     log(`${title}: ${command}`);
     const started = performance.now();
     const env = { ...inherited, ...part.env };
-    const { code, signal } = await run(node, [`${root}/scripts/run.mjs`, part.script, ...part.args], { cwd: root, env });
+    const { code, signal } = await run(process.execPath, [`${root}/scripts/run.mjs`, part.script, ...part.args], { cwd: root, env });
     if (isInterrupted || signal !== null) throw new Failure(`${part.name} was interrupted; the same command resumes the soak`);
     if (code === 0) save({ [command]: Math.round((performance.now() - started) / 1_000) });
     else failed.push(`  ${part.name}: ${command}`);

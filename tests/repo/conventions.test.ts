@@ -165,7 +165,7 @@ test('the only npm lifecycle scripts are those that build the package', () => {
   );
 });
 
-test('the published package has no dependencies, and in particular not the pinned Node', () => {
+test('the published package has no dependencies', () => {
   const { dependencies, optionalDependencies } = readJson<Manifest>('package.json');
   assert.deepEqual({ ...dependencies, ...optionalDependencies }, {});
 });

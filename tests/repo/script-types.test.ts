@@ -23,7 +23,7 @@ test('no new script is excluded from the check', () => {
 
 test('a new script fails with a missing or a wrong type, but not for importing an excluded one', async (t) => {
   const { typeErrors } = (await import(pathToFileURL(path.join(repository, 'scripts/script-types.mjs')).href)) as {
-    typeErrors: (root: string, node: string, directory: string) => Promise<string[]>;
+    typeErrors: (root: string, directory: string) => Promise<string[]>;
   };
   const directory = temporaryDirectory();
   t.after(() => fs.rmSync(directory, { recursive: true }));
@@ -40,7 +40,7 @@ test('a new script fails with a missing or a wrong type, but not for importing a
     fs.mkdirSync(path.dirname(path.join(directory, file)), { recursive: true });
     fs.writeFileSync(path.join(directory, file), text);
   }
-  const errors = await typeErrors(repository, process.execPath, directory);
+  const errors = await typeErrors(repository, directory);
   assert.deepEqual(
     errors.map((error) => /^\S+\.mjs/.exec(error)?.[0]),
     ['bench/lib/untyped.mjs', 'packages/proto/generator/untyped.mjs', 'scripts/wrong.mjs', 'scripts/gone.mjs'],

@@ -35,7 +35,7 @@ test('the soak resumes with the parts that have not passed, and only code that p
   const soak = (env: Record<string, string>, ...args: string[]) => {
     const log = path.join(root, 'ran.log');
     fs.writeFileSync(log, '');
-    const call = `(await import(${JSON.stringify(urlOf('main.mjs'))})).runSoak({ root: process.cwd(), node: process.execPath }, ${JSON.stringify(args)})`;
+    const call = `(await import(${JSON.stringify(urlOf('main.mjs'))})).runSoak({ root: process.cwd() }, ${JSON.stringify(args)})`;
     const { status } = spawnSync(process.execPath, ['--input-type=module', '--eval', `await ${call}`], {
       cwd: root,
       env: { ...process.env, ...env },

@@ -40,7 +40,7 @@ export async function bootMachines(job, { prefix, subnet }) {
   const machines = await Promise.all([1, 2, 3].map(create));
   for (const machine of machines) {
     ip(`link add ${machine.name} type veth peer name eth0 netns ${machine.pid}`, `link set ${machine.name} master lan up`);
-    // The user distrokv may be unable to reach the pinned Node where it is.
+    // The user distrokv may be unable to reach this Node where it is.
     await machine.sh(`ip link set lo up; ip address add ${machine.address}/16 dev eth0; ip link set eth0 up
       touch /run/node; mount --bind '${process.execPath}' /run/node; ln -sf /run/node /usr/bin/; ln -sf /run/node /usr/local/bin/`);
   }
