@@ -1,11 +1,21 @@
 // Makes the writes of one store to one key take effect in the order of their calls.
 //
 // Sending them in that order is not enough: a write may have to read first, or be refused and sent again after a later one
-// has been applied. So each key that is being written has a line. A call that finds the key idle starts at once, and the
-// others wait. To keep a busy key from costing a disk sync per call, the calls of one kind at the head of the line then run
-// as a batch, which shares a commit (`update`, `increment`) or is pipelined (`pipeline.ts`).
+// has been applied. So each key that is being written has a FIFO lock, called its line:
 //
-// A write to several keys joins the line of each. It does so in one step, so no two can wait for each other.
+// 1. A call that finds the key idle takes the line (`tryEnter`), and starts at once.
+// 2. A call that finds it busy waits in the line's `calls` (`add`).
+// 3. When the holder leaves, `#drain` holds the line, and runs the waiting calls. To keep a busy key from costing a disk
+//    sync per call, neighbors of one kind run as a batch, which shares a commit (`update`, `increment`) or is pipelined
+//    (`pipeline.ts`).
+// 4. The line is dropped when no call is left.
+//
+// The invariants:
+//
+// - A line exists exactly while it has a holder: a call, `#drain`, or a range deletion that covers the key.
+// - A write to several keys joins all their lines in one step, so no two such writes can wait for each other.
+// - A range deletion joins the lines that exist when it is called. It holds any line that is created later, until it is
+//   done with that key.
 import type { Client } from '@distrokv/client';
 import type { Env } from '@distrokv/env';
 import type { Call, Guard } from '../call.ts';
@@ -35,7 +45,7 @@ interface QueuedCall extends BatchedCall<never, unknown> {
   isRunning: boolean;
 }
 
-/** The calls that write one key. It exists for as long as one of them runs. */
+/** The lock of one key, with the calls that wait for it. */
 export interface Line {
   key: Uint8Array;
   /** Undefined unless the line is in the map. */
@@ -62,7 +72,10 @@ export interface GradualDeletion {
 export class KeyOrder {
   readonly #session: OrderSession;
   readonly #lines = new Map<string, Line>();
-  /** The line of a write that is the only one, which thus needs neither an allocation nor a string for its key. */
+  /**
+   * The line of a write that is the only one, which thus needs neither an allocation nor a string for its key. It is unused,
+   * or held outside the map (`#hasSole`), or held in the map like any other, once a second call has arrived (`#indexSole`).
+   */
   readonly #sole: Line = { key: new Uint8Array(0), id: undefined, calls: undefined };
   #hasSole = false;
   readonly #ranges = new Set<RangeDeletion>();
@@ -71,7 +84,10 @@ export class KeyOrder {
     this.#session = session;
   }
 
-  /** Returns the line of an idle key, which the caller must `leave`. If the key is busy, the caller must use `write`. */
+  /**
+   * Returns the line of an idle key, which the caller must `leave`. Otherwise, the key has a line with another holder when
+   * this returns, and the caller must wait in it with `write`.
+   */
   tryEnter(key: Uint8Array): Line | undefined {
     if (!this.#hasSole && this.#lines.size === 0 && this.#ranges.size === 0) {
       this.#hasSole = true;
@@ -85,6 +101,7 @@ export class KeyOrder {
     this.#lines.set(id, line);
     const deletions = this.#ranges.size === 0 ? [] : [...this.#ranges].filter(({ covers }) => covers(key));
     if (deletions.length === 0) return line;
+    // The deletions came first, so they hold the new line.
     void Promise.all(deletions.map(({ pass }) => pass(key))).then((failures) => this.leave(line, failures.at(-1)));
     return undefined;
   }

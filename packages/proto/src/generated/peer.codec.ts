@@ -323,16 +323,16 @@ export function writeListedMember(w: Writer, m: ListedMember): void {
 }
 
 export function createObserveRequest(fields: Partial<ObserveRequest>): ObserveRequest {
-  return { withPast: fields.withPast ?? false, traffic: fields.traffic ?? EMPTY };
+  return { withAllActivity: fields.withAllActivity ?? false, traffic: fields.traffic ?? EMPTY };
 }
 
 export function readObserveRequest(r: Reader, end: number, before: ObserveRequest): ObserveRequest {
-  let { withPast, traffic } = before;
+  let { withAllActivity, traffic } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
       case 8:
-        withPast = r.bool();
+        withAllActivity = r.bool();
         break;
       case 18:
         traffic = r.bytes();
@@ -342,12 +342,12 @@ export function readObserveRequest(r: Reader, end: number, before: ObserveReques
     }
   }
   r.leave(end);
-  return { withPast, traffic };
+  return { withAllActivity, traffic };
 }
 
 export function writeObserveRequest(w: Writer, m: ObserveRequest): void {
   if (m.traffic.length > 0) w.bytes(18, m.traffic);
-  if (m.withPast) w.bool(8, m.withPast);
+  if (m.withAllActivity) w.bool(8, m.withAllActivity);
 }
 
 export function createObserveResponse(fields: Partial<ObserveResponse>): ObserveResponse {
@@ -361,15 +361,16 @@ export function createObserveResponse(fields: Partial<ObserveResponse>): Observe
     applied: fields.applied ?? 0,
     syncMicros: fields.syncMicros ?? 0,
     followers: fields.followers ?? noItems,
-    film: fields.film ?? noItems,
-    past: fields.past ?? noItems,
+    recording: fields.recording ?? noItems,
+    activity: fields.activity ?? noItems,
     traffic: fields.traffic ?? EMPTY,
     health: fields.health,
   };
 }
 
 export function readObserveResponse(r: Reader, end: number, before: ObserveResponse): ObserveResponse {
-  let { leader, term, isCandidate, lastIndex, durableIndex, commit, applied, syncMicros, followers, film, past, traffic, health } = before;
+  let { leader, term, isCandidate, lastIndex, durableIndex, commit, applied, syncMicros, followers, recording, activity, traffic, health } =
+    before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -401,10 +402,10 @@ export function readObserveResponse(r: Reader, end: number, before: ObserveRespo
         followers = append(followers, readFollower(r, r.enter(), emptyFollower));
         break;
       case 82:
-        film = append(film, readLogMoment(r, r.enter(), emptyLogMoment));
+        recording = append(recording, readLogMoment(r, r.enter(), emptyLogMoment));
         break;
       case 90:
-        past = append(past, readActivity(r, r.enter(), emptyActivity));
+        activity = append(activity, readActivity(r, r.enter(), emptyActivity));
         break;
       case 98:
         traffic = r.bytes();
@@ -417,7 +418,21 @@ export function readObserveResponse(r: Reader, end: number, before: ObserveRespo
     }
   }
   r.leave(end);
-  return { leader, term, isCandidate, lastIndex, durableIndex, commit, applied, syncMicros, followers, film, past, traffic, health };
+  return {
+    leader,
+    term,
+    isCandidate,
+    lastIndex,
+    durableIndex,
+    commit,
+    applied,
+    syncMicros,
+    followers,
+    recording,
+    activity,
+    traffic,
+    health,
+  };
 }
 
 export function writeObserveResponse(w: Writer, m: ObserveResponse): void {
@@ -427,14 +442,14 @@ export function writeObserveResponse(w: Writer, m: ObserveResponse): void {
     w.close(106, end);
   }
   if (m.traffic.length > 0) w.bytes(98, m.traffic);
-  for (let i = m.past.length - 1; i >= 0; i--) {
+  for (let i = m.activity.length - 1; i >= 0; i--) {
     const end = w.mark();
-    writeActivity(w, m.past[i] as Activity);
+    writeActivity(w, m.activity[i] as Activity);
     w.close(90, end);
   }
-  for (let i = m.film.length - 1; i >= 0; i--) {
+  for (let i = m.recording.length - 1; i >= 0; i--) {
     const end = w.mark();
-    writeLogMoment(w, m.film[i] as LogMoment);
+    writeLogMoment(w, m.recording[i] as LogMoment);
     w.close(82, end);
   }
   for (let i = m.followers.length - 1; i >= 0; i--) {
@@ -585,14 +600,14 @@ export function createLogMoment(fields: Partial<LogMoment>): LogMoment {
     durableIndex: fields.durableIndex ?? 0,
     commit: fields.commit ?? 0,
     applied: fields.applied ?? 0,
-    lacking: fields.lacking ?? noItems,
+    followerLags: fields.followerLags ?? noItems,
   };
 }
 
 export const emptyLogMoment: LogMoment = createLogMoment({});
 
 export function readLogMoment(r: Reader, end: number, before: LogMoment): LogMoment {
-  let { micros, lastIndex, durableIndex, commit, applied, lacking } = before;
+  let { micros, lastIndex, durableIndex, commit, applied, followerLags } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -612,21 +627,21 @@ export function readLogMoment(r: Reader, end: number, before: LogMoment): LogMom
         applied = r.uint64Number();
         break;
       case 50:
-        lacking = r.packedInt32(lacking);
+        followerLags = r.packedInt32(followerLags);
         break;
       case 48:
-        lacking = append(lacking, r.int32());
+        followerLags = append(followerLags, r.int32());
         break;
       default:
         r.unknown(tag, [1, 2, 3, 4, 5, 6]);
     }
   }
   r.leave(end);
-  return { micros, lastIndex, durableIndex, commit, applied, lacking };
+  return { micros, lastIndex, durableIndex, commit, applied, followerLags };
 }
 
 export function writeLogMoment(w: Writer, m: LogMoment): void {
-  if (m.lacking.length > 0) w.packedInt32(50, m.lacking);
+  if (m.followerLags.length > 0) w.packedInt32(50, m.followerLags);
   if (m.applied !== 0) w.int64Number(40, m.applied);
   if (m.commit !== 0) w.int64Number(32, m.commit);
   if (m.durableIndex !== 0) w.int64Number(24, m.durableIndex);

@@ -164,7 +164,7 @@ export const ListedMember: GeneratedType<ListedMember> = messageType(
 /** The request of `Peer.Observe`. */
 export interface ObserveRequest {
   /** Return all retained activity samples instead of only the latest. */
-  readonly withPast: boolean;
+  readonly withAllActivity: boolean;
   /** An encoded distrokv.PeerTrafficRequest. A member that supports it responds with `traffic` instead of its status. */
   readonly traffic: Uint8Array;
 }
@@ -173,7 +173,7 @@ export const ObserveRequest: GeneratedType<ObserveRequest> = messageType(
   codec.createObserveRequest,
   codec.readObserveRequest,
   codec.writeObserveRequest,
-  { withPast: 1, traffic: 2 },
+  { withAllActivity: 1, traffic: 2 },
 );
 
 /** The response of `Peer.Observe`. */
@@ -192,9 +192,9 @@ export interface ObserveResponse {
   /** Set only by the leader. */
   readonly followers: readonly Follower[];
   /** A recording, a few milliseconds long, of how recent entries were replicated and persisted. */
-  readonly film: readonly LogMoment[];
+  readonly recording: readonly LogMoment[];
   /** Request statistics for each five-second interval, oldest first. */
-  readonly past: readonly Activity[];
+  readonly activity: readonly Activity[];
   /** An encoded distrokv.TrafficResponse. */
   readonly traffic: Uint8Array;
   readonly health: MemberHealth | undefined;
@@ -214,8 +214,8 @@ export const ObserveResponse: GeneratedType<ObserveResponse> = messageType(
     applied: 7,
     syncMicros: 8,
     followers: 9,
-    film: 10,
-    past: 11,
+    recording: 10,
+    activity: 11,
     traffic: 12,
     health: 13,
   },
@@ -275,14 +275,14 @@ export interface LogMoment {
   readonly commit: number;
   readonly applied: number;
   /** The number of the leader's entries that are not yet durable on each follower, in the order of `followers`. */
-  readonly lacking: readonly number[];
+  readonly followerLags: readonly number[];
 }
 export const LogMoment: GeneratedType<LogMoment> = messageType(
   'distrokv.peer.LogMoment',
   codec.createLogMoment,
   codec.readLogMoment,
   codec.writeLogMoment,
-  { micros: 1, lastIndex: 2, durableIndex: 3, commit: 4, applied: 5, lacking: 6 },
+  { micros: 1, lastIndex: 2, durableIndex: 3, commit: 4, applied: 5, followerLags: 6 },
 );
 
 export interface Follower {

@@ -1,6 +1,9 @@
 // distrokv.Quotas: sets and lists quotas per prefix and rate limits per user. Changes go through the Raft log. The store
 // enforces quotas (`mvcc/src/quotas/`), and `admission/sender.ts` enforces rate limits. For the quota on the whole
 // store, see `data-dir/storage/storage-quota.ts`.
+//
+// A listing shows a user only the quotas of the prefixes that the user may read, and only the user's own limits. It waits
+// until no command that affects those prefixes is partly applied, and then reads everything in one step.
 import { prefixEnd } from '@distrokv/base';
 import type { ServerCall } from '@distrokv/grpc';
 import { type Span, type Steps, checkQuotaChange } from '@distrokv/mvcc';
@@ -39,9 +42,11 @@ function* list(context: ServiceContext, request: quotapb.ListQuotasRequest, call
   const { admission, store } = context;
   const quotasOf = (reader: Principal | undefined): quotapb.Quota[] =>
     store.quotas.list().filter(({ prefix }) => reader?.rights.readsPrefix(prefix) ?? true);
+  // A command that is applied during the wait may change the caller's permissions, so they are looked up at each use.
+  const currentPrincipal = (): Principal | undefined => authorize(context, quotaRows.listQuotas, request, call);
   // The usage is not versioned, so it must not be read while a command is partly applied.
-  yield* store.betweenCommands(() => spansOf(quotasOf(authorize(context, quotaRows.listQuotas, request, call))));
-  const principal = authorize(context, quotaRows.listQuotas, request, call);
+  yield* store.betweenCommands(() => spansOf(quotasOf(currentPrincipal())));
+  const principal = currentPrincipal();
   const rateLimits = store.rateLimits.list().filter(({ user }) => principal === undefined || principal.isRoot || principal.name === user);
   const usageOf = ({ user }: quotapb.RateLimit): quotapb.UserUsage => ({
     user,

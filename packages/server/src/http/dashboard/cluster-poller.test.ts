@@ -90,7 +90,7 @@ test('the log of a member that has never responded to this leader is unknown, al
   } as unknown as ServiceContext;
   const log = { lastIndex: 305, durableIndex: 305, commit: 305, applied: 305 };
   const followers = [{ memberId: gone, match: 0, delayMicros: 0 }];
-  const response = pb.ObserveResponse.create({ leader: local, ...log, followers, film: [{ ...log, micros: 0, lacking: [305] }] });
+  const response = pb.ObserveResponse.create({ leader: local, ...log, followers, recording: [{ ...log, micros: 0, followerLags: [305] }] });
   const shown = new ClusterPoller(context, () => response).status();
   assert.equal(shown.members[1]?.log, undefined);
   assert.ok(shown.film);

@@ -51,25 +51,25 @@ export class ClusterPoller {
     return mergeSamples(sample, this.#activity.values());
   }
 
-  async #pollAll(withPast: boolean): Promise<void> {
+  async #pollAll(withAllActivity: boolean): Promise<void> {
     this.#localResult = this.#observeLocal();
     const { store, memberId: localId } = this.#context;
     const others = store.members.map(({ id }) => memberId(id)).filter((id) => id !== localId);
     for (const byMember of [this.#results, this.#activity]) for (const id of byMember.keys()) if (!others.includes(id)) byMember.delete(id);
-    await Promise.all(others.filter((id) => withPast || !this.#inFlight.has(id)).map((id) => this.#pollPeer(id, withPast)));
+    await Promise.all(others.filter((id) => withAllActivity || !this.#inFlight.has(id)).map((id) => this.#pollPeer(id, withAllActivity)));
   }
 
   #observeLocal(): PollResult {
     return { response: this.#observe(), atMs: this.#context.env.clock.monotonicMs() };
   }
 
-  async #pollPeer(id: MemberId, withPast: boolean): Promise<void> {
+  async #pollPeer(id: MemberId, withAllActivity: boolean): Promise<void> {
     const { env, peers } = this.#context;
     this.#inFlight.add(id);
     try {
-      const response = await peers.observe?.(id, { withPast, traffic: EMPTY });
+      const response = await peers.observe?.(id, { withAllActivity, traffic: EMPTY });
       if (response === undefined) return;
-      this.#activity.set(id, appendActivity(this.#activity.get(id) ?? [], response.past, env.clock.wallMs()));
+      this.#activity.set(id, appendActivity(this.#activity.get(id) ?? [], response.activity, env.clock.wallMs()));
       this.#results.set(id, { response, atMs: env.clock.monotonicMs() });
     } catch {
       // The age of its last result shows that the peer does not respond.
@@ -98,17 +98,17 @@ export class ClusterPoller {
     };
   }
 
-  #takeNewRecording(leader: MemberId, { film: recording, followers }: pb.ObserveResponse): LogRecording | undefined {
+  #takeNewRecording(leader: MemberId, { recording, followers }: pb.ObserveResponse): LogRecording | undefined {
     const newest = recording.at(-1)?.lastIndex ?? 0;
     if (newest <= this.#lastRecordedIndex) return undefined;
     this.#lastRecordedIndex = newest;
     const members = [leader, ...followers.map(({ memberId: id }) => memberId(id))].map(hexId);
     return {
       members,
-      moments: recording.map(({ micros, lacking, ...frame }) => ({
+      moments: recording.map(({ micros, followerLags, ...frame }) => ({
         ms: micros / MICROS_PER_MS,
         log: positionOf(frame),
-        onDisk: lacking.map((entries) => frame.lastIndex - entries),
+        onDisk: followerLags.map((entries) => frame.lastIndex - entries),
       })),
     };
   }

@@ -52,7 +52,7 @@ export class Dashboard {
     this.#context = context;
     this.#clients = clients;
     this.#guard = new AccessGuard(access, config);
-    this.#poller = new ClusterPoller(context, () => statusReporter.observe({ withPast: false }));
+    this.#poller = new ClusterPoller(context, () => statusReporter.observe({ withAllActivity: false }));
     this.#broadcaster = new Broadcaster(env, { prepare: () => this.#poller.poll(), status: () => this.#poller.status() });
     this.#history = new MetricsHistory({
       env,

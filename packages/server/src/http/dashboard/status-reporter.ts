@@ -1,5 +1,12 @@
-// Reports this member's Raft status, health, sync latency and recent samples, both to its own dashboard and to peers that call
-// Observe. It does no work between calls.
+// Reports this member's state, both to its own dashboard and to peers that call Observe. A report has four parts:
+//
+// - the member's Raft status, and its recent sync latency;
+// - on the leader, each follower's progress, and a recording of the log's indexes over a few milliseconds, which the
+//   dashboard plays in slow motion;
+// - the request statistics of the latest interval, or of all retained intervals for a dashboard that has just opened;
+// - the problems that the member sees.
+//
+// It does no work between calls.
 import { EMPTY } from '@distrokv/base';
 import type { peer as pb } from '@distrokv/proto';
 import type { Sample } from '@distrokv/pictures';
@@ -11,7 +18,7 @@ import { encodeActivity } from './merge-samples.ts';
 /** The minimum period over which sync latency is averaged. */
 const SYNC_WINDOW_MS = 2_000;
 const MICROS_PER_MS = 1_000;
-/** The `lacking` field is an int32. */
+/** A follower's lag is sent as an int32. */
 const MAX_INT32 = 2 ** 31 - 1;
 const NO_RECORDING: ReturnType<Replica['recorder']['poll']> = { recording: undefined, delays: new Map() };
 
@@ -26,7 +33,7 @@ export class StatusReporter {
     this.#syncs = new RecentSyncs(context.replica.logMetrics);
   }
 
-  observe({ withPast }: Pick<pb.ObserveRequest, 'withPast'>): pb.ObserveResponse {
+  observe({ withAllActivity }: Pick<pb.ObserveRequest, 'withAllActivity'>): pb.ObserveResponse {
     const { env, replica } = this.#context;
     const { leader, role, term, lastIndex, durableIndex, commit, applied, match } = replica.status;
     const { recording, delays } = role === 'leader' ? replica.recorder.poll() : NO_RECORDING;
@@ -42,12 +49,12 @@ export class StatusReporter {
         match: index,
         delayMicros: Math.round((delays.get(memberId) ?? 0) * MICROS_PER_MS),
       })),
-      film: (recording?.frames ?? []).map(({ ms, match: matchIndexes, ...frame }) => ({
+      recording: (recording?.frames ?? []).map(({ ms, match: matchIndexes, ...frame }) => ({
         micros: Math.round(ms * MICROS_PER_MS),
         ...{ lastIndex: frame.lastIndex, durableIndex: frame.durableIndex, commit: frame.commit, applied: frame.applied },
-        lacking: [...match.keys()].map((id) => Math.min(MAX_INT32, frame.lastIndex - (matchIndexes.get(id) ?? 0))),
+        followerLags: [...match.keys()].map((id) => Math.min(MAX_INT32, frame.lastIndex - (matchIndexes.get(id) ?? 0))),
       })),
-      past: this.samples.slice(withPast ? 0 : -1).map((sample) => encodeActivity(sample, nowMs)),
+      activity: this.samples.slice(withAllActivity ? 0 : -1).map((sample) => encodeActivity(sample, nowMs)),
       traffic: EMPTY,
       health: {
         problems: problemsOf(this.#context),

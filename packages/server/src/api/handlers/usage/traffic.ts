@@ -61,7 +61,7 @@ export class TrafficService {
     const id = memberId(member.id);
     const missing = pb.MissingMember.create({ name: member.name || hexId(id) });
     try {
-      const { traffic = EMPTY } = (await this.#context.peers.observe?.(id, { withPast: false, traffic: query })) ?? {};
+      const { traffic = EMPTY } = (await this.#context.peers.observe?.(id, { withAllActivity: false, traffic: query })) ?? {};
       return traffic.length === 0 ? missing : pb.TrafficResponse.decode(traffic);
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
