@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import threads from 'node:worker_threads';
 import { NodeFileSystem } from './file-system.ts';
 import { FileThread } from './file-thread.ts';
+import { PoolBypass } from './pool-bypass.ts';
 
 const options = { skip: process.platform === 'win32' && 'requires FIFOs', timeout: 60_000 };
 const fs = new NodeFileSystem();
@@ -85,6 +86,21 @@ test('once the pool has been full, nothing that a log does waits for it, not eve
     await assert.rejects(fs.open(`${directory}/log`, 'create'), { name: 'FsError', code: 'exists' });
   });
   await lock.release();
+});
+
+test('calls that keep coming start at most five rounds of probes a second, and the last call gets one', options, async (t) => {
+  const bypass = new PoolBypass(temporaryDirectory(t));
+  t.after(() => bypass.close());
+  const access = t.mock.method(nodeFs, 'access', (_path: string, done: () => void) => done());
+  const startMs = performance.now();
+  for (let i = 0; i < 20; i++) {
+    bypass.calls();
+    await sleep(15);
+  }
+  const rounds = access.mock.callCount();
+  assert.ok(rounds <= 2 + (performance.now() - startMs) / 200, `${rounds} rounds`);
+  bypass.calls();
+  while (access.mock.callCount() === rounds) await sleep(15);
 });
 
 const stat = (thread: FileThread): Promise<nodeFs.Stats> =>

@@ -8,9 +8,11 @@
 // no disk do. They are judged by ticks of a timer, between which the event loop collects the results.
 import fs from 'node:fs';
 import { type FileCalls, FileThread } from './file-thread.ts';
-import { setTimeout } from './host-time.ts';
+import { monotonicMs, setTimeout } from './host-time.ts';
 
 const PROBE_MS = 10;
+/** A round of probes costs as much as a write, so rounds start at most this often. */
+const ROUND_MS = 200;
 /** The pool is full when this many probes in a row are waiting. One alone may be on a thread that the kernel has not run yet. */
 const LATE_PROBES = 4;
 /** As many as the pool has by default. Further directories share them. */
@@ -21,7 +23,9 @@ const threads = Array.from({ length: MAX_THREADS }, () => ({ thread: undefined a
 export class PoolBypass {
   readonly #directory: string;
   #used: (typeof threads)[number] | undefined;
+  /** Whether a round is running or scheduled. */
   #isProbing = false;
+  #nextRoundMs = -Infinity;
   /** Deno has no such pool, and its threads do not share descriptors. */
   #isClosed = 'deno' in process.versions;
 
@@ -32,7 +36,7 @@ export class PoolBypass {
   /** Returns the functions with which to make a call now. */
   calls(): FileCalls {
     if (this.#used !== undefined) return (this.#used.thread ??= new FileThread()).calls;
-    if (!this.#isProbing && !this.#isClosed) this.#probe({ sent: 0, hasReturned: false });
+    if (!this.#isProbing && !this.#isClosed) this.#scheduleRound();
     return fs;
   }
 
@@ -41,6 +45,18 @@ export class PoolBypass {
     if (this.#used !== undefined) this.#used.users--;
     this.#used = undefined;
     this.#isClosed = true;
+  }
+
+  /** A call that comes too soon gets its round later, because it may be stuck in the pool and the last one to come. */
+  #scheduleRound(): void {
+    const start = (): void => {
+      this.#nextRoundMs = monotonicMs() + ROUND_MS;
+      this.#probe({ sent: 0, hasReturned: false });
+    };
+    this.#isProbing = true;
+    const delayMs = Math.ceil(this.#nextRoundMs - monotonicMs());
+    if (delayMs > 0) setTimeout(start, delayMs).unref();
+    else start();
   }
 
   #probe(round: { sent: number; hasReturned: boolean }): void {
