@@ -91,3 +91,26 @@ test('only repeated stalls without CPU time count as starvation', async () => {
   assert.deepEqual([await starvedMsAfter(1, 0), await starvedMsAfter(10, 1)], [0, 0]);
   assert.ok((await starvedMsAfter(3, 0)) > 25);
 });
+
+test('an idle member takes one sample per heartbeat, and four as soon as it is late or busy', async () => {
+  const time = new SimulatedTime();
+  const state = { offsetMs: 0, cpuMs: 0, samples: 0 };
+  const cpuMs = (): number => {
+    state.samples++;
+    return state.cpuMs;
+  };
+  const clock = { monotonicMs: () => time.monotonicMs() + state.offsetMs, wallMs: () => 0, cpuMs };
+  new StallDetector({ env: { timers: time.timers, clock }, logger: silentLogger, heartbeatMs: HEARTBEAT_MS }).start();
+  const samplesInFourHeartbeats = async (): Promise<number> => {
+    await time.advance(HEARTBEAT_MS);
+    state.samples = 0;
+    await time.advance(4 * HEARTBEAT_MS);
+    return state.samples;
+  };
+  for (const cause of ['offsetMs', 'cpuMs'] as const) {
+    await time.advance(10 * HEARTBEAT_MS);
+    assert.equal(await samplesInFourHeartbeats(), 4);
+    state[cause] += HEARTBEAT_MS / 4;
+    assert.equal(await samplesInFourHeartbeats(), 16, cause);
+  }
+});

@@ -4,6 +4,9 @@
 // nothing during it, and after an election timeout they start an election. The detector measures how late a periodic
 // timer fires. This catches stalls of any cause, including a suspended process and an overloaded host.
 //
+// Waking up for each sample would be a third of an idle member's CPU time. So a member that is idle, and whose timers fire on
+// time, takes only one sample per heartbeat. It can underestimate its first stall by that much.
+//
 // It also estimates how starved the process is, for the judgment of the member's fitness. The time that the process
 // spends working does not count there, up to a limit: a member that is busy with its clients is not a faulty one.
 import { Throttle } from '@distrokv/base';
@@ -17,6 +20,11 @@ const SAMPLES_PER_HEARTBEAT = 4;
 const RECENT_SAMPLES = 20;
 /** CPU time excuses a stall for up to this many heartbeat intervals. */
 const BUSY_HEARTBEATS = 3;
+/**
+ * A member is not idle if it uses this share of a heartbeat interval between two samples. It may then be throttled by a CPU
+ * quota, whose period of 100 ms could hide every stall from samples that have the same period.
+ */
+const IDLE_CPU_SHARE = 0.1;
 
 export interface StallDetectorOptions {
   readonly env: Pick<Env, 'clock' | 'timers'>;
@@ -27,7 +35,10 @@ export interface StallDetectorOptions {
 export class StallDetector {
   readonly #options: StallDetectorOptions;
   readonly #periodMs: number;
-  #timer: Timer | undefined;
+  #heartbeatTimer: Timer | undefined;
+  /** Takes the samples while the member is busy or late. */
+  #fastTimer: Timer | undefined;
+  #calmSamples = 0;
   #lastMs = 0;
   #lastCpuMs = 0;
   readonly #recentMs = new Float64Array(RECENT_SAMPLES);
@@ -62,34 +73,54 @@ export class StallDetector {
   }
 
   start(): void {
-    const { clock, timers } = this.#options.env;
+    const { env, heartbeatMs } = this.#options;
+    const { clock, timers } = env;
     this.#lastMs = clock.monotonicMs();
     this.#lastCpuMs = clock.cpuMs?.() ?? 0;
-    this.#timer = timers.every(this.#periodMs, () => this.#sample(clock.monotonicMs()));
+    this.#sampleOften();
+    this.#heartbeatTimer = timers.every(heartbeatMs, () => this.#onHeartbeat());
   }
 
   stop(): void {
-    this.#timer?.cancel();
+    this.#heartbeatTimer?.cancel();
+    this.#fastTimer?.cancel();
   }
 
-  #sample(nowMs: number): void {
-    const stallMs = nowMs - this.#lastMs - this.#periodMs;
+  #sampleOften(): void {
+    this.#calmSamples = 0;
+    this.#fastTimer ??= this.#options.env.timers.every(this.#periodMs, () => this.#sample(this.#periodMs));
+  }
+
+  #onHeartbeat(): void {
+    if (this.#fastTimer === undefined) return this.#sample(this.#options.heartbeatMs);
+    if (this.#calmSamples < RECENT_SAMPLES) return;
+    this.#fastTimer.cancel();
+    this.#fastTimer = undefined;
+    this.#sample(this.#periodMs);
+  }
+
+  #sample(periodMs: number): void {
+    const { env, heartbeatMs } = this.#options;
+    const nowMs = env.clock.monotonicMs();
+    const cpuMs = env.clock.cpuMs?.() ?? 0;
+    const stallMs = nowMs - this.#lastMs - periodMs;
+    const busyMs = cpuMs - this.#lastCpuMs;
     this.#lastMs = nowMs;
-    this.#recordStarvation(stallMs);
+    this.#lastCpuMs = cpuMs;
+
+    if (stallMs >= this.#periodMs || busyMs >= IDLE_CPU_SHARE * heartbeatMs) this.#sampleOften();
+    else this.#calmSamples++;
+
+    this.#recentMs[this.#samples++ % RECENT_SAMPLES] = Math.max(0, stallMs - Math.min(busyMs, BUSY_HEARTBEATS * heartbeatMs));
     this.#maxMs = Math.max(this.#maxMs, stallMs);
-    if (stallMs <= this.#options.heartbeatMs) return;
+    if (stallMs > heartbeatMs) this.#report(nowMs, stallMs);
+  }
+
+  #report(nowMs: number, stallMs: number): void {
     this.#count++;
     const admitted = this.#warnings.admit(nowMs);
     if (admitted === undefined) return;
     const extraFields = admitted.suppressed > 0 ? { stalls: admitted.suppressed + 1 } : {};
     this.#options.logger.warn('event loop stalled', { ms: Math.round(stallMs), ...extraFields });
-  }
-
-  #recordStarvation(stallMs: number): void {
-    const { env, heartbeatMs } = this.#options;
-    const cpuMs = env.clock.cpuMs?.() ?? 0;
-    const busyMs = Math.min(cpuMs - this.#lastCpuMs, BUSY_HEARTBEATS * heartbeatMs);
-    this.#lastCpuMs = cpuMs;
-    this.#recentMs[this.#samples++ % RECENT_SAMPLES] = Math.max(0, stallMs - busyMs);
   }
 }
