@@ -3,17 +3,21 @@ import { assert } from '@distrokv/base';
 import type { Clock, KeepAlive, Timer, Timers } from '../env.ts';
 import { clearInterval, clearTimeout, cpuMs, monotonicMs, setInterval, setTimeout, wallMs } from './host-time.ts';
 import { atEndOfIteration } from './event-loop.ts';
+import { STEP_MS, TimerGrid } from './timer-grid.ts';
 
 /** The longest delay of Node's timers. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
+const grid = new TimerGrid(Math.random());
+
 export const nodeClock: Clock = { monotonicMs, wallMs, cpuMs };
 
-export const nodeTimers: Timers = createTimers((handle) => handle);
+export const nodeTimers: Timers = createTimers(true);
 /** Timers that do not keep the process alive. */
-export const unrefTimers: Timers = createTimers((handle) => handle.unref());
+export const unrefTimers: Timers = createTimers(false);
 
-function createTimers(configure: (handle: NodeJS.Timeout) => NodeJS.Timeout): Timers {
+function createTimers(keepsAlive: boolean): Timers {
+  const configure = (handle: NodeJS.Timeout): NodeJS.Timeout => (keepsAlive ? handle : handle.unref());
   const after = (delayMs: number, callback: () => void): Timer => {
     assert(delayMs >= 0, `delay must be at least 0 ms, got ${delayMs}`);
     const dueMs = monotonicMs() + delayMs;
@@ -31,6 +35,7 @@ function createTimers(configure: (handle: NodeJS.Timeout) => NodeJS.Timeout): Ti
     after,
     every(periodMs: number, callback: () => void): Timer {
       assert(periodMs > 0 && periodMs <= MAX_DELAY_MS, `period must be positive and at most ${MAX_DELAY_MS} ms, got ${periodMs}`);
+      if (periodMs % STEP_MS === 0) return grid.every(periodMs / STEP_MS, keepsAlive, callback);
       const handle = configure(setInterval(callback, periodMs));
       return { cancel: () => clearInterval(handle) };
     },

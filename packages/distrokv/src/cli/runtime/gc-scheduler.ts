@@ -12,6 +12,7 @@
 // A forced collection blocks the event loop, so no policy runs one when the heap is large.
 
 import { runInNewContext } from 'node:vm';
+import { createNodeEnv } from '@distrokv/env';
 import { heapGrowthFlags } from './gc-flags.ts';
 import { LOW_MEMORY_BYTES } from './runtime-flags.ts';
 
@@ -165,7 +166,7 @@ export function collectWhenIdle(): void {
 export function tuneHeapGrowth(limitBytes: number): void {
   const collections = countFullCollections();
   const check = growthTuner({ collections, rss: () => process.memoryUsage.rss(), setFlag: setV8Flag }, limitBytes);
-  setInterval(() => ignoreFdExhaustion(check), GROWTH_PERIOD_MS).unref();
+  repeat(GROWTH_PERIOD_MS, check);
 }
 
 /** Returns a function that tells how many full collections V8 has run since this call. */
@@ -213,7 +214,12 @@ function schedule(periodMs: number, createCheck: (host: MemoryHost) => () => voi
     return { rss, heapUsed, external: Math.max(external, arrayBuffers) };
   };
   const check = createCheck({ cpuMicros, memory, collect, collectYoung });
-  setInterval(() => ignoreFdExhaustion(check), periodMs).unref();
+  repeat(periodMs, check);
+}
+
+/** Unlike `setInterval`, these timers share their wake-ups with those of the member. */
+function repeat(periodMs: number, check: () => void): void {
+  createNodeEnv({ isQuiet: true }).timers.every(periodMs, () => ignoreFdExhaustion(check));
 }
 
 /**

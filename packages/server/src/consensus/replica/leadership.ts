@@ -60,7 +60,9 @@ export class Leadership {
 
   noteTick(sinceStartMs: number): void {
     const { id, leader, heartbeatMs } = this.#options;
-    if (leader() === id && sinceStartMs - this.#lastTickMs > 2 * heartbeatMs) this.lateHeartbeats++;
+    // The first period of the timer may be longer (`Timers.every`).
+    const hasSettled = this.#lastTickMs > heartbeatMs;
+    if (hasSettled && leader() === id && sinceStartMs - this.#lastTickMs > 2 * heartbeatMs) this.lateHeartbeats++;
     this.#lastTickMs = sinceStartMs;
     if (leader() !== undefined) this.#wasLastLeader = leader() === id;
   }
