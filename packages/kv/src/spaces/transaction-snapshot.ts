@@ -3,14 +3,15 @@
 import { KEY_EXPIRY_LEASE, type mvccpb } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { KvError, orRolledBack } from '../errors.ts';
-import { isWithin, mapKeyOf } from '../key-range.ts';
+import { type Range, isWithin, mapKeyOf } from '../key-range.ts';
 import type { Peeked, Session } from '../session.ts';
 import { type Condition, unchanged } from './commit.ts';
+import type { LaterRead } from './overdue-reads.ts';
 import { readChunks } from './reads.ts';
 
 export class Snapshot {
-  /** The pairs with a TTL that the reads after the first have returned, unless a commit compares them. */
-  readonly unchecked: mvccpb.KeyValue[] = [];
+  /** The reads after the first that have returned pairs with a TTL, unless a commit compares them. */
+  readonly unchecked: LaterRead[] = [];
   /** Set if a read failed because its revision was compacted. The attempt must then be retried. */
   compactedError: KvError | undefined;
   readonly #session: Session;
@@ -131,8 +132,9 @@ export class Snapshot {
   }
 
   /** See `unchecked`. */
-  noteLaterRead(pairs: readonly mvccpb.KeyValue[]): void {
-    for (const pair of pairs) if (pair.lease === KEY_EXPIRY_LEASE) this.unchecked.push(pair);
+  noteLaterRead(pairs: readonly mvccpb.KeyValue[], range?: Range): void {
+    const expiring = pairs.filter(({ lease }) => lease === KEY_EXPIRY_LEASE);
+    if (expiring.length > 0) this.unchecked.push({ expiring, range });
   }
 
   /** Calls `read` with the revision to read at. The first read gets undefined and fixes the revision for the rest. */
