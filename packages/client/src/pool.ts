@@ -13,7 +13,7 @@ import { type Endpoint, readEndpoint, splitEndpoints } from './endpoints.ts';
 import { type Dispatcher, HedgedCall, type HedgedCallOptions, type Pipeline, type Send } from './hedged-call.ts';
 import { ClientError } from './errors.ts';
 import { type CallKind, closedError, toClientError } from './outcome.ts';
-import { combineFailures, isLeaderless, isThrottled, mayResendAfterOutage } from './retry-policy.ts';
+import { combineFailures, isAwaitingExpiry, isLeaderless, isThrottled, mayResendAfterOutage } from './retry-policy.ts';
 import { LinkedSignal } from './linked-signal.ts';
 import { retryAfter } from './retry.ts';
 import { TokenSource, unlessCancelled } from './token-source.ts';
@@ -66,7 +66,8 @@ export interface PoolOptions {
   /** A fixed auth token, such as a JWT, to use instead of `username` and `password`. It is never refreshed. */
   readonly token?: string;
   /**
-   * The timeout of a call in milliseconds, across all of its attempts. `Infinity` disables it.
+   * The timeout of a call in milliseconds, across all of its attempts. `Infinity` disables it. It starts again whenever a member
+   * reports progress in deleting a backlog of expired keys that the call would see.
    *
    * @defaultValue `5000`
    */
@@ -326,13 +327,23 @@ export class Pool implements Dispatcher, Disposable {
 
   #supervise<A>(send: Send<A>, kind: CallKind, options: CallOptions, pinnedRoute: Route | undefined, request: unknown): Promise<A> {
     const { timeoutMs = this.requestTimeoutMs, signal, pipeline, waitsOutOutages = this.#options.waitsOutOutages } = options;
-    const call = { kind, timeoutMs, signal, pinnedRoute, pipeline, request, waitsOutOutages };
+    return this.#start(send, { kind, timeoutMs, signal, pinnedRoute, pipeline, request, waitsOutOutages });
+  }
+
+  #start<A>(send: Send<A>, call: PoolCall): Promise<A> {
     return new Promise((resolve, reject) => {
-      const onFailure = (error: unknown): void =>
-        this.#shouldResend(error, call) ? resolve(this.#resend(error, send, call, first.deadlineMs)) : reject(error as Error);
+      const onFailure = (error: unknown): void => {
+        if (!this.#shouldResend(error, call)) reject(error as Error);
+        else resolve(isAwaitingExpiry(error) ? this.#restart(send, call) : this.#resend(error, send, call, first.deadlineMs));
+      };
       const first = new HedgedCall(this, send, call, { resolve, reject: onFailure });
       first.start();
     });
+  }
+
+  /** The member has held the call and made progress, so there is no delay, and the timeout begins anew. */
+  #restart<A>(send: Send<A>, call: PoolCall): Promise<A> {
+    return this.isClosed ? Promise.reject(closedError()) : this.#start(send, call);
   }
 
   /** Whether a call that has run out of endpoints should back off and start over. */
@@ -356,9 +367,10 @@ export class Pool implements Dispatcher, Disposable {
       return await retryAfter(failure, this, attempt, {
         signal: stop.signal,
         deadlineMs,
-        shouldRetry: (error) => this.#shouldResend(error, call),
+        shouldRetry: (error) => !isAwaitingExpiry(error) && this.#shouldResend(error, call),
       });
     } catch (error) {
+      if (isAwaitingExpiry(error)) return await this.#restart(send, call);
       throw this.isClosed && !(error instanceof ClientError && error.maybeApplied) ? closedError() : error;
     }
   }

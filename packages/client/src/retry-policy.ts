@@ -1,7 +1,7 @@
 // The retry policy of the client, the typed API and the CLI. It decides whether a failed call may be retried at once on
 // another endpoint, later (`retry.ts` has the loop), or not at all. `outcome.ts` says whether the call had an effect.
-import { type RefusalCode } from '@distrokv/proto';
-import { ClientError, isRefusal } from './errors.ts';
+import { EXPIRY_BACKLOG, type RefusalCode } from '@distrokv/proto';
+import { ClientError, findRefusal, isRefusal } from './errors.ts';
 import type { CallKind } from './outcome.ts';
 
 /**
@@ -71,6 +71,11 @@ export function isThrottled(error: unknown): boolean {
   return error instanceof ClientError && error.code === 'refused' && isRefusal(error, 'too-many-requests');
 }
 
+/** Whether a healthy member has handed the request back, without any effect, while it deletes expired keys for it. */
+export function isAwaitingExpiry(error: unknown): boolean {
+  return isThrottled(error) && findRefusal(error, 'too-many-requests')?.detail === EXPIRY_BACKLOG;
+}
+
 /** Whether a member turned the request away, without any effect, because it has no leader. Other endpoints may be down. */
 export function isLeaderless(error: unknown): boolean {
   // A member that is catching up, or that has stepped aside, gives the same refusal with a detail.
@@ -92,7 +97,7 @@ export function decideRetry(failure: ClientError, kind: CallKind): RetryDecision
       // A server that does not implement the method is on the wrong port or runs an older version.
       if (isRefusal(failure, ...MEMBER_CANNOT_SERVE) || failure.status === 'unimplemented') return 'retry';
       if (kind === 'read' && failure.status === 'unavailable') return 'retry';
-      return isThrottled(failure) ? 'fail' : 'pass-through';
+      return isThrottled(failure) && !isAwaitingExpiry(failure) ? 'fail' : 'pass-through';
     default:
       return 'pass-through';
   }

@@ -95,6 +95,12 @@ export const REFUSAL_MARKERS = {
   'too-large': 'too large',
 } as const;
 
+/**
+ * The detail of `too-many-requests` with which a member answers before a call's timeout, while it keeps deleting expired keys that
+ * the call would see. It shows that the member is making progress, so the client sends the call again with a new timeout.
+ */
+export const EXPIRY_BACKLOG = 'expired keys that the call would see are being deleted; send it again';
+
 export type EtcdErrorCode = keyof typeof ETCD_ERRORS;
 export type EtcdErrorStatus = (typeof ETCD_ERRORS)[EtcdErrorCode][0];
 export type RefusalCode = EtcdErrorCode | keyof typeof REFUSAL_MARKERS;

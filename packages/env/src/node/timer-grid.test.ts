@@ -9,7 +9,7 @@ const referencedTimers = (): number => process.getActiveResourcesInfo().filter((
 
 test('timers that start at different moments fire in the same wake-up, and none before its period has passed', async () => {
   let wakeUp = 0;
-  const hook = createHook({ before: () => void wakeUp++ }).enable();
+  const hook = createHook({ before: () => wakeUp++ }).enable();
   const lastWakeUps = [-1, -2, -3];
   const shared = Promise.withResolvers<void>();
   using stack = new DisposableStack();

@@ -12,6 +12,9 @@ export type NumberedCall = ServerCall & { writeId?: keyspb.WriteId; place?: Pipe
 /** The gRPC project's libraries name themselves `grpc-LANGUAGE/VERSION`, after the application's own name if it has one. */
 const GRPC_LIBRARY = /(?:^| )grpc-(?:go|java|c|node-js|typescript-distrokv)[/-]/;
 
+/** A call in the same process does not tell its timeout, and is cheap to repeat. */
+const IN_PROCESS_PATIENCE_MS = 250;
+
 /** Whether the client has asked to be told when the member has no leader. etcd's Go client calls this `WithRequireLeader`. */
 export function requiresLeader({ metadata }: Call): boolean {
   return metadata.get('hasleader') === 'true';
@@ -46,6 +49,15 @@ export function resumesStream(call: Call): boolean {
  */
 export function waitsOutOutage(call: Call): boolean {
   return !isOwnClient(call) && !requiresLeader(call);
+}
+
+/**
+ * How long a call waits for a backlog of expired keys before it is answered with `EXPIRY_BACKLOG`. That is before DistroKV's client
+ * would hedge it among three members. Any other client would fail on that answer, so its call waits for as long as it may.
+ */
+export function expiryPatienceMs(call: Call & Pick<ServerCall, 'timeoutMs'>): number {
+  if (call.timeoutMs === undefined) return call.isOwnProcess === true ? IN_PROCESS_PATIENCE_MS : Infinity;
+  return isOwnClient(call) ? call.timeoutMs / 4 : Infinity;
 }
 
 /** An early unknown outcome helps DistroKV's client only with a numbered write, whose outcome another member can tell. */

@@ -55,6 +55,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   'periodic-sync': [1, 2, 3, 4, 10],
   'exactly-once': [36],
   'batched-gets': [56],
+  'mass-expiry': [196],
   records: [1, 5, 612_347_042],
   bookings: [92],
   'silent-connections': [90],

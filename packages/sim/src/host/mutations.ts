@@ -335,6 +335,15 @@ export const mutations: readonly Mutation[] = [
     scenario: 'batched-gets',
     ciSeed: 56,
   },
+  // --- Mass expiry ---
+  {
+    name: 'mass expiry: a member reports no progress to a call that waits for a backlog',
+    file: 'server/dist/api/tasks/expiry.js',
+    find: 'throw expiryBacklog();',
+    replace: 'return;',
+    scenario: 'mass-expiry',
+    ciSeed: 196,
+  },
   // --- Indexed records ---
   {
     name: 'indexes: a write does not compare the definition',

@@ -9,6 +9,7 @@
 // - periodic-sync.ts: an embedded store that syncs once a second keeps a prefix of its writes through power failures.
 // - exactly-once.ts: no write of the typed API fails or is applied twice while members fail.
 // - batched-gets.ts: gets that share requests stay linearizable while members fail.
+// - mass-expiry.ts: no call fails, or sees an expired key, while a backlog of them is being deleted.
 // - records.ts: an index agrees with its records through writes, expiry, migrations and crashes.
 // - job-groups.ts: the jobs of a group run one at a time and in order, together with the queue's other features.
 // - job-failures.ts: a worker that lives reports each failure that it has stored, once.
@@ -51,6 +52,7 @@ import { exactlyOnceScenario } from './exactly-once.ts';
 import { frozenLeaderScenario, grayScenario } from './gray.ts';
 import { honestScenario } from './honest.ts';
 import { lowSpaceScenario } from './low-space.ts';
+import { massExpiryScenario } from './mass-expiry.ts';
 import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
 import { bookingsScenario } from './bookings.ts';
@@ -84,6 +86,7 @@ export type ScenarioName =
   | 'periodic-sync'
   | 'exactly-once'
   | 'batched-gets'
+  | 'mass-expiry'
   | 'records'
   | 'bookings'
   | 'silent-connections'
@@ -126,6 +129,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   'periodic-sync': periodicSyncScenario,
   'exactly-once': exactlyOnceScenario,
   'batched-gets': batchedGetsScenario,
+  'mass-expiry': massExpiryScenario,
   records: recordsScenario,
   bookings: bookingsScenario,
   'silent-connections': silentConnectionsScenario,
@@ -214,6 +218,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 100 === 36) return 'exactly-once';
   if (seed % 100 === 34) return 'order';
   if (seed % 100 === 56) return 'batched-gets';
+  if (seed % 200 === 196) return 'mass-expiry';
   if (seed % 100 === 42) return 'records';
   if (seed % 100 === 92) return 'bookings';
   if (seed % 100 === 29) return 'audit';

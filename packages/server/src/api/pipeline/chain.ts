@@ -20,7 +20,7 @@ import { Interrupted, NotReady, afterEffect, noLeader, notSupportedForLearner } 
 import { type ServiceContext, isReplaced, statusOf } from '../handlers/context.ts';
 import { logInForCall } from '../handlers/login.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
-import { type NumberedCall, waitsOutOutage, requiresLeader } from '../../common/clients.ts';
+import { type NumberedCall, expiryPatienceMs, waitsOutOutage, requiresLeader } from '../../common/clients.ts';
 import { type Serve, isUnderWay } from './handover.ts';
 import { ForwardedRead, InternalCall, type OuterCall } from './internal-call.ts';
 import { lasting } from './lasting-calls.ts';
@@ -239,8 +239,9 @@ export class Chain {
   ): unknown {
     const context = this.#context;
     if (endpoint.expiry === 'none' || !this.#mightSeeExpired(endpoint, request)) return endpoint.handler(request, call, principal);
+    const patienceMs = endpoint.isInternal ? Infinity : expiryPatienceMs(call);
     return this.#expiry
-      [wait](endpoint.expiry(request, principal), call, context.admission.flowOf(call))
+      [wait](endpoint.expiry(request, principal), call, context.admission.flowOf(call), patienceMs)
       .then(
         () => endpoint.handler(request, call, authorize(context, endpoint, request, call)),
         endpoint.isInternal ? undefined : this.#onBarrierFailure,

@@ -12,19 +12,23 @@
 //
 // Invariant: as long as the due keys fit in one batch, none is deleted before a key with an earlier deadline on its clock.
 //
-// One client's mass expiry must not delay the others. One small batch is in the log at a time, so writes pass between
-// batches. In a cluster, a rest follows each unless a request is waiting, so that slower followers keep up with applying
-// them. Besides the oldest due keys, a batch takes those that requests are waiting for, round-robin by flow, and those
-// that have become due since the previous batch.
-import { FairQueue } from '@distrokv/base';
-import { type ClockReadings, type DueKeys, type KeyRange, MAX_TICK_MS, type Steps, latin1, msUntil } from '@distrokv/mvcc';
+// Invariant: a request waits only for the keys that it could observe, and that wait is limited by progress rather than by time.
+// decisions/0041-mass-expiry.md says why it does not skip them instead.
+//
+// One small batch is in the log at a time, so writes pass between batches. In a cluster, a rest follows each unless a request is
+// waiting, so that slower followers keep up with applying them. A batch takes the keys that requests name, the keys of the ranges
+// that requests read (`range-sweeps.ts`), those that have become due since the previous batch, and the oldest due keys.
+import { GrpcError } from '@distrokv/grpc';
+import { type ClockReadings, type DueKeys, type KeyRange, MAX_DUE_KEYS, MAX_TICK_MS, type Steps, latin1, msUntil } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';
 import { type Cancellable, runInSlices, schedulerOf } from '../../common/time-slices.ts';
-import { NotReady } from '../../consensus/replica/errors.ts';
+import { NotReady, expiryBacklog } from '../../consensus/replica/errors.ts';
 import type { ServiceContext } from '../handlers/context.ts';
 import { ClockDriver } from './clock-driver.ts';
 import { leaseDeadlines } from './lease-deadlines.ts';
+import { type OnProgress, RangeSweeps, runWhile } from './range-sweeps.ts';
 import { type Sweep, type SweepContext, Sweeper, isLeading } from './sweeper.ts';
+import { type Wanted, WantedKeys, weightOf } from './wanted-keys.ts';
 
 const LEASE_TICK_PERIOD_MS = 500;
 const SWEEP_PERIOD_MS = 100;
@@ -45,18 +49,14 @@ const MAX_LEADER_DELAY_MS = 300;
 const MAX_RUNNING_TICK_MS = 700;
 /** The rest between two batches lasts as long as the first of them took, up to this. */
 const MAX_REST_MS = 20;
-/** How many keys a batch takes out of turn, from requests and again from those that have just become due. */
+/** How many of the keys that have just become due a batch takes out of turn. */
 const KEYS_OUT_OF_TURN = 400;
-/** A request that can observe more overdue keys than this is part of the mass expiry, and waits for its end. */
-const MAX_KEYS_PER_REQUEST = 5000;
+/** A request is handed back to its client only after this many keys have been swept, which tells a backlog from a slow disk. */
+const MIN_PROGRESS_KEYS = 2 * MAX_DUE_KEYS;
 /** `isBehind` looks up at most this many keys. */
 const MAX_LOOKUPS = 16;
 
-/** Overdue keys that a request is waiting for. */
-interface Wanted {
-  readonly keys: readonly keyspb.DueKey[];
-  isDeleted: boolean;
-}
+const SOME_DUE: DueKeys = { keys: [], isComplete: false };
 
 /** The time as of which no key was due. The wall clock is kept too, because it runs while the machine sleeps. */
 interface Instant {
@@ -74,8 +74,13 @@ export class ExpiryTask {
   readonly #leaseClock: ClockDriver<{ readonly more: boolean }>;
   readonly #runningClock: ClockDriver<unknown>;
   readonly #sweepers: Readonly<Record<'leaseTicks' | 'leases' | 'keys', Sweeper>>;
-  readonly #wanted = new FairQueue<Wanted>();
+  /** Single keys have a queue of their own, so that they never wait behind the batches of a range. */
+  readonly #wantedByKey = new WantedKeys();
+  readonly #wantedByRange = new WantedKeys();
+  readonly #rangeSweeps: RangeSweeps;
   #waitingRequests = 0;
+  /** The number of keys that batches have dealt with. */
+  #sweptKeys = 0;
   #swept: Instant = { monotonicMs: -Infinity, wallMs: -Infinity };
   /** A follower has applied everything that was committed at this monotonic time. */
   #currentAtMs = -Infinity;
@@ -99,6 +104,11 @@ export class ExpiryTask {
       leases: new Sweeper(context, dueLeases),
       keys: new Sweeper(context, this.#dueKeys()),
     };
+    this.#rangeSweeps = new RangeSweeps(env, store.expiries, {
+      backlog: () => this.#backlog(),
+      readClocks: () => this.#readClocks(),
+      delete: ({ keys, isComplete }, flow, onBacklog) => this.#untilDeleted(this.#wantedByRange.add(flow, keys, !isComplete), onBacklog),
+    });
     store.onTick(() => this.#leaseClock.update());
     store.expiries.onChange(() => {
       this.#runningClock.update();
@@ -112,6 +122,7 @@ export class ExpiryTask {
 
   stop(): void {
     for (const sweeper of Object.values(this.#sweepers)) sweeper.stop();
+    this.#rangeSweeps.stop();
   }
 
   /** Tries to record the time since the last ticks, before the member stops. */
@@ -163,27 +174,42 @@ export class ExpiryTask {
   /**
    * Resolves when the keys in `ranges` that were overdue at the call are deleted, and rejects if they cannot be.
    * The caller must have passed the read barrier. The search for those keys runs in the time slices of `flow`.
+   *
+   * If a backlog is still shrinking after `patienceMs`, this rejects with `EXPIRY_BACKLOG`. The deletion goes on, and the same
+   * request takes it up again.
    */
-  catchUp(ranges: readonly KeyRange[], caller: Cancellable, flow: string): Promise<void> {
-    const instant = this.#instant;
-    const steps = this.#deleteOverdue(ranges, flow);
-    const isNeeded = (): boolean => !this.#isSweptAt(instant);
+  async catchUp(ranges: readonly KeyRange[], caller: Cancellable, flow: string, patienceMs: number): Promise<void> {
+    const { env } = this.#context;
+    const startMs = env.clock.monotonicMs();
+    const enoughKeys = this.#sweptKeys + MIN_PROGRESS_KEYS;
+    const onProgress: OnProgress = () => {
+      if (caller.signal.aborted) throw new GrpcError('cancelled', 'context canceled', { isAnswer: true });
+      if (this.#sweptKeys >= enoughKeys && env.clock.monotonicMs() - startMs >= patienceMs) throw expiryBacklog();
+    };
+
+    const singles = ranges.filter(({ single }) => single);
     this.#waitingRequests++;
-    const catchingUp = schedulerOf(this.#context.env).runAsync(runWhile(isNeeded, steps), caller, () => flow);
-    return catchingUp.finally(() => this.#waitingRequests--);
+    try {
+      await Promise.all([
+        singles.length > 0 && schedulerOf(env).runAsync(runWhile(this.#backlog(), this.#deleteSingles(singles, flow)), caller, () => flow),
+        ...ranges.filter(({ single }) => !single).map((range) => this.#rangeSweeps.clear(range, flow, onProgress)),
+      ]);
+    } finally {
+      this.#waitingRequests--;
+    }
   }
 
   /**
    * Like `catchUp`, for a serializable read, which has passed no barrier. It needs the cluster only if `ranges` have a key
    * that is overdue by this member's own clocks.
    */
-  async catchUpIfOverdue(ranges: readonly KeyRange[], caller: Cancellable, flow: string): Promise<void> {
+  async catchUpIfOverdue(ranges: readonly KeyRange[], caller: Cancellable, flow: string, patienceMs: number): Promise<void> {
     const { env, replica } = this.#context;
     if (!(await schedulerOf(env).runAsync(this.#hasOverdue(ranges), caller, () => flow))) return;
     await replica.linearize().catch(() => {
       throw new NotReady('the read would see expired keys, which only a quorum can delete; read other keys, or name a revision');
     });
-    await this.catchUp(ranges, caller, flow);
+    await this.catchUp(ranges, caller, flow, patienceMs);
   }
 
   *#hasOverdue(ranges: readonly KeyRange[]): Steps<boolean> {
@@ -194,30 +220,46 @@ export class ExpiryTask {
     return false;
   }
 
-  *#deleteOverdue(ranges: readonly KeyRange[], flow: string): Steps<void> {
-    let { now } = this;
-    if (!isLeading(this.#context)) yield this.#readLeaderClocks().then((readings) => (now = readings));
-    let count = 0;
-    for (let range of ranges) {
-      for (let isComplete = false; !isComplete;) {
-        if (count >= MAX_KEYS_PER_REQUEST) return yield* this.#sweepUntil(() => false);
-        const due = yield* this.#context.store.expiries.dueIn(range, now, KEYS_OUT_OF_TURN);
-        const last = due.keys.at(-1);
-        if (last === undefined) break;
-        const wanted: Wanted = { keys: due.keys, isDeleted: false };
-        this.#wanted.push(flow, wanted);
-        yield* this.#sweepUntil(() => wanted.isDeleted);
-        count += due.keys.length;
-        isComplete = due.isComplete || range.single;
-        range = { ...range, from: Buffer.concat([last.key, Uint8Array.of(0)]) };
+  /** The overdue keys of a request share their batches. */
+  *#deleteSingles(singles: readonly KeyRange[], flow: string): Steps<void> {
+    const now = yield* this.#readClocks();
+    let keys: keyspb.DueKey[] = [];
+    let weight = 0;
+    for (const [i, single] of singles.entries()) {
+      const due = yield* this.#context.store.expiries.dueIn(single, now);
+      keys.push(...due.keys);
+      weight += weightOf(due.keys);
+      if (weight >= MAX_DUE_KEYS || (weight > 0 && i === singles.length - 1)) {
+        yield* this.#untilDeleted(this.#wantedByKey.add(flow, keys, false));
+        keys = [];
+        weight = 0;
       }
       yield;
     }
   }
 
   /** Throws if a batch fails or is stuck. */
-  *#sweepUntil(isDone: () => boolean): Steps<void> {
-    while (!isDone()) yield this.#sweepers.keys.nextBatch().then((hasSucceeded) => hasSucceeded || cannotExpire());
+  *#untilDeleted(wanted: Wanted, onBacklog?: () => void): Steps<void> {
+    const isWaiting = (): boolean => wanted.state === 'waiting';
+    while (isWaiting()) {
+      yield this.#sweepers.keys.nextBatch().then((hasSucceeded) => hasSucceeded || cannotExpire());
+      if (isWaiting()) onBacklog?.();
+    }
+    if (wanted.state === 'failed') cannotExpire();
+    if (wanted.isFull) onBacklog?.();
+  }
+
+  /** Returns a check that stays true until a sweep has deleted all the keys that are overdue now. */
+  #backlog(): () => boolean {
+    const instant = this.#instant;
+    return () => !this.#isSweptAt(instant);
+  }
+
+  /** Only the leader's clocks decide whether a key is due. */
+  *#readClocks(): Steps<ClockReadings> {
+    let { now } = this;
+    if (!isLeading(this.#context)) yield this.#readLeaderClocks().then((readings) => (now = readings));
+    return now;
   }
 
   /** The running clock is that of the last applied tick, which is never ahead of the leader's. */
@@ -230,7 +272,7 @@ export class ExpiryTask {
   async #hasLeaderKeptUp(): Promise<boolean> {
     const { env, replica, store } = this.#context;
     // A request has already found an overdue key.
-    if (this.#wanted.size > 0) return false;
+    if (!this.#wantedByKey.isEmpty || !this.#wantedByRange.isEmpty) return false;
     const startMs = env.clock.monotonicMs();
     const [{ wallMs }] = await Promise.all([this.#readLeaderClocks(), replica.linearize()]);
     this.#currentAtMs = startMs;
@@ -246,18 +288,6 @@ export class ExpiryTask {
       Math.max(0, ...keys.filter(({ wallClock }) => wallClock === isWall).map(({ atMs }) => atMs));
     const due = await runInSlices(env, store.expiries.due({ wallMs: latestMs(true), runningMs: latestMs(false) }), undefined);
     return due.isComplete ? due.keys : [];
-  }
-
-  #takeWanted(): Wanted[] {
-    const taken: Wanted[] = [];
-    for (let count = 0; count < KEYS_OUT_OF_TURN;) {
-      const wanted = this.#wanted.next();
-      if (wanted === undefined) break;
-      taken.push(wanted);
-      // Long keys count as several, which bounds the size of the command.
-      for (const { key } of wanted.keys) count += 1 + (key.length >>> 10);
-    }
-    return taken;
   }
 
   get #instant(): Instant {
@@ -291,12 +321,30 @@ export class ExpiryTask {
     const startMs = env.clock.monotonicMs();
     let previous: ClockReadings | undefined;
     const periodMs = (maxMs: number): number => Math.min(maxMs, (env.clock.monotonicMs() - startMs) / 4);
-    const dueOnLeader = async (): Promise<DueKeys> => {
+    const dueOnLeader = async (isFull: boolean): Promise<DueKeys> => {
       const { now } = this;
-      const { keys: oldest, isComplete } = await runInSlices(env, store.expiries.due(now), undefined);
+      const { keys: oldest, isComplete } = isFull ? SOME_DUE : await runInSlices(env, store.expiries.due(now), undefined);
       const newest = isComplete ? [] : await runInSlices(env, store.expiries.dueSince(previous ?? now, now, KEYS_OUT_OF_TURN), undefined);
       previous = now;
       return { keys: withoutRepeats(oldest, newest), isComplete };
+    };
+    /** Adds the single keys that requests wait for to `wanted`. */
+    const deleteBatch = async (wanted: Wanted[], isLeader: boolean): Promise<DueKeys> => {
+      // The oldest keys would often be the same as those of a range that fills the batch.
+      const isFull = wanted.some((one) => one.isFull);
+      const { keys: due, isComplete } = isLeader
+        ? await dueOnLeader(isFull)
+        : { keys: [], isComplete: wanted.length === 0 && (await this.#hasLeaderKeptUp()) };
+      wanted.push(...this.#wantedByKey.take());
+      const requested = wanted.flatMap((one) => one.keys);
+      const earlier = isLeader || isFull ? due : await this.#dueNoLaterThan(requested);
+      // An earlier batch may have deleted a wanted key, which must not enter the log again after a purge.
+      const awaited = requested.filter(({ key }) => store.expiries.peek(key) !== undefined);
+      const keys = withoutRepeats(earlier, awaited);
+      if (keys.length > 0) await replica.propose({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys } });
+      for (const one of wanted) one.state = 'deleted';
+      this.#sweptKeys += Math.max(keys.length, requested.length);
+      return { keys, isComplete };
     };
     return {
       delayMs: () => {
@@ -311,18 +359,15 @@ export class ExpiryTask {
       batch: async () => {
         const [instant, isLeader] = [this.#instant, isLeading(this.#context)];
         const mayProve = !isLeader || this.#leadsWithAllKeys;
-        const { keys: due, isComplete } = isLeader ? await dueOnLeader() : { keys: [], isComplete: await this.#hasLeaderKeptUp() };
-        const wanted = this.#takeWanted();
-        const requested = wanted.flatMap((one) => one.keys);
-        const earlier = isLeader ? due : await this.#dueNoLaterThan(requested);
-        // An earlier batch may have deleted a wanted key, which must not enter the log again after a purge.
-        const awaited = requested.filter(({ key }) => store.expiries.get(key) !== undefined);
-        const keys = withoutRepeats(earlier, awaited);
-        if (keys.length > 0) await replica.propose({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys } });
-        for (const one of wanted) one.isDeleted = true;
+        const wanted = this.#wantedByRange.take();
+        const { keys, isComplete } = await deleteBatch(wanted, isLeader).catch((error: unknown) => {
+          for (const one of wanted) one.state = 'failed';
+          throw error;
+        });
         if (isComplete) {
           if (mayProve) this.#swept = instant;
-        } else if (!isLeader && keys.length === 0) await env.timers.sleep(MAX_REST_MS);
+          this.#rangeSweeps.dropIdle();
+        } else if (!isLeader && keys.length + wanted.length === 0) await env.timers.sleep(MAX_REST_MS);
         else if (!replica.isCurrent && this.#waitingRequests === 0)
           await env.timers.sleep(Math.min(MAX_REST_MS, env.clock.monotonicMs() - instant.monotonicMs));
         return isComplete;
@@ -333,24 +378,12 @@ export class ExpiryTask {
 
 /** Appends `more` to `keys`, and keeps one of the elements that have the same key and deadline. */
 function withoutRepeats(keys: readonly keyspb.DueKey[], more: readonly keyspb.DueKey[]): readonly keyspb.DueKey[] {
-  return more.length === 0 ? keys : [...new Map([...keys, ...more].map((due) => [`${due.atMs}:${latin1(due.key)}`, due])).values()];
+  if (keys.length === 0 || more.length === 0) return keys.length === 0 ? more : keys;
+  return [...new Map([...keys, ...more].map((due) => [`${due.atMs}:${latin1(due.key)}`, due])).values()];
 }
 
 function cannotExpire(): never {
   throw new NotReady(
     'the call would see expired keys, which cannot be deleted now; retry, and if this lasts, check the alarms and the disks',
   );
-}
-
-/** Runs `steps` until they end or are no longer needed. */
-function* runWhile(isNeeded: () => boolean, steps: Steps<void>): Steps<void> {
-  try {
-    while (isNeeded()) {
-      const step = steps.next();
-      if (step.done === true) return;
-      yield step.value;
-    }
-  } finally {
-    steps.return();
-  }
 }

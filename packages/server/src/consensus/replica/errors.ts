@@ -1,7 +1,15 @@
 // Errors that are caused by the state of the cluster rather than by the request.
 import { type CodedErrorOptions, codeOf, messageOf } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
-import { type EtcdErrorCode, REFUSAL_MARKERS, etcdMessage, etcdStatus, hasEtcdPrefix, isRefusalText } from '@distrokv/proto';
+import {
+  EXPIRY_BACKLOG,
+  type EtcdErrorCode,
+  REFUSAL_MARKERS,
+  etcdMessage,
+  etcdStatus,
+  hasEtcdPrefix,
+  isRefusalText,
+} from '@distrokv/proto';
 
 /**
  * Marks an error as an expected response, which is cheaper to create. These errors can occur thousands of times a
@@ -42,6 +50,9 @@ export class MemberNotConnected extends GrpcError {
 export const featureLevelHeld = (): GrpcError =>
   new GrpcError('failed-precondition', `${REFUSAL_MARKERS['feature-level-held']}: restart it without --hold-feature-level first`);
 export const tooManyRequests = (): GrpcError => etcdError('too-many-requests', EXPECTED_ERROR);
+/** The call had no effect. See `ExpiryTask.catchUp`. */
+export const expiryBacklog = (): GrpcError =>
+  new GrpcError(etcdStatus('too-many-requests'), `${etcdMessage('too-many-requests')}: ${EXPIRY_BACKLOG}`, EXPECTED_ERROR);
 /** The write had no effect. See `write-pipelines.ts`. */
 export const outOfOrder = (): GrpcError => etcdError('out-of-turn', EXPECTED_ERROR);
 
