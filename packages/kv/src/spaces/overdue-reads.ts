@@ -4,9 +4,9 @@
 // an outage or in a mass expiry, its revision can therefore hold keys whose TTL ended long ago, and a later read at that
 // revision returns them. A commit notices that, because it compares what was read.
 //
-// Any other transaction checks whether such a key is gone by now. If so, it reads the same keys and ranges in the present, which
-// leaves none of their keys overdue, and runs again. It need not check those a second time, so a transaction whose keys keep being
-// deleted cannot starve.
+// A transaction that only reads, or whose commit has met a conflict, checks whether such a key is gone by now. If so, it reads the same
+// keys and ranges in the present, which leaves none of their keys overdue, and runs again. It need not check those a second time, so a
+// transaction whose keys keep being deleted cannot starve.
 import { EMPTY, compareBytes, equalBytes } from '@distrokv/base';
 import type { BrowseOptions, browse } from '@distrokv/client';
 import type { mvccpb } from '@distrokv/proto';

@@ -10,7 +10,7 @@ import type { LaterRead } from './overdue-reads.ts';
 import { readChunks } from './reads.ts';
 
 export class Snapshot {
-  /** The reads after the first that have returned pairs with a TTL, unless a commit compares them. */
+  /** The reads after the first that have returned pairs with a TTL. */
   readonly unchecked: LaterRead[] = [];
   /** Set if a read failed because its revision was compacted. The attempt must then be retried. */
   compactedError: KvError | undefined;
