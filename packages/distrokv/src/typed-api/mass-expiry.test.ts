@@ -45,11 +45,13 @@ slowTest('calls outlast their timeout while the expired keys of their range are 
     await expireAtOnce(world, kv, { cache: 12_000 });
     const startMs = world.nowMs;
     const seen = Promise.all([
-      cache.count(),
-      cache.list().toArray(),
-      cache.transaction((tx) => tx.list({ limit: 1 })),
+      cache.count({ lt: 'a' }),
+      cache.list({ lt: 'a' }).toArray(),
+      cache.transaction((tx) => tx.list({ lt: 'a', limit: 1 })),
       cache.clear({ gte: '0' }),
     ]);
+    const behindClear = Promise.all([cache.set('new', 'a'), cache.update('new', (value) => `${value}b`), cache.delete('new')]);
+    await world.until(behindClear);
     assert.deepEqual(await world.until(seen), [0, [], [], 0]);
     assert.ok(world.nowMs - startMs > TIMEOUT_MS, 'the backlog has outlasted the timeout');
 
@@ -115,5 +117,21 @@ slowTest('a transaction that reads another expired key at each attempt ends, and
       return undefined;
     });
     assert.deepEqual([await world.until(firstToken), attempts], [undefined, 5]);
+  });
+});
+
+slowTest('a transaction that lists expired keys and writes does not meet them one conflict at a time', async () => {
+  const world = new World(FILE_BYTES);
+  await world.run(async (kv) => {
+    await expireAtOnce(world, kv, { a: 6000, tokens: 20 });
+    let attempts = 0;
+    const listed = kv.transaction(async (tx) => {
+      attempts++;
+      await tx.get('other');
+      const tokens = await tx.list({ prefix: 'tokens/', limit: 1 });
+      tx.set('other', '1');
+      return tokens;
+    });
+    assert.deepEqual([await world.until(listed), attempts], [[], 2]);
   });
 });

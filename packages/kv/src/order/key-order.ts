@@ -41,7 +41,8 @@ interface OrderSession {
 
 interface QueuedCall extends BatchedCall<never, unknown> {
   readonly batch: Batch<never, unknown>;
-  readonly sinceMs: number;
+  /** When the timeout of its wait began. */
+  sinceMs: number;
   isRunning: boolean;
 }
 
@@ -212,7 +213,11 @@ export class KeyOrder {
     this.#indexSole();
     const covers = (key: Uint8Array): boolean => ranges.some((range) => isWithin(range, key));
     const busy = [...this.#lines.values()].map(({ key }) => key).filter(covers);
-    const deleting = this.writeAll(busy, options, send);
+    const deleting = this.writeAll(busy, options, async () => {
+      const result = await send();
+      this.#restartTimeouts(covers);
+      return result;
+    });
     const end = (failure: unknown): unknown => {
       this.#ranges.delete(deletion);
       return failure;
@@ -305,6 +310,13 @@ export class KeyOrder {
     } finally {
       for (const call of calls) call.isRunning = false;
     }
+  }
+
+  /** A range deletion outlasts its timeout while it waits for a mass expiry, which must not fail the calls behind it. */
+  #restartTimeouts(covers: RangeDeletion['covers']): void {
+    const nowMs = this.#session.env.clock.monotonicMs();
+    for (const { key, calls } of this.#lines.values())
+      if (calls !== undefined && covers(key)) for (const call of calls) call.sinceMs = nowMs;
   }
 
   /** Keeps the calls behind slow or failing ones from each taking a whole timeout in turn. */
