@@ -41,7 +41,7 @@ export interface SweepHost {
   delete(keys: DueKeys, flow: string, onBacklog: () => void): Steps<void>;
 }
 
-/** Called after each batch that leaves the caller with more to wait for. It throws to end the wait. */
+/** Called after each batch or step of a search that leaves the caller with more to wait for. It throws to end the wait. */
 export type OnProgress = () => void;
 
 interface RangeSweep {
@@ -179,7 +179,9 @@ export class RangeSweeps {
       let previous: Steps<void> | undefined;
       for (const scan of this.#scansOf(sweep.range, since, now))
         for (let due: DueKeys | undefined; due?.isComplete !== true;) {
-          due = yield* scan(due?.keys.at(-1));
+          const search = scan(due?.keys.at(-1));
+          // The first pass can take long without finding a key. A later one is short, and a resent call must get past it.
+          due = yield* since === undefined ? reporting(search, pass) : search;
           if (due.keys.length === 0) break;
           pass.isLarge ||= !due.isComplete;
           const deleting = this.#host.delete(due, flow, () => pass.report());
@@ -201,6 +203,18 @@ export class RangeSweeps {
       (after) => expiries.dueBy(false, now.runningMs, after, { range, sinceMs: since.runningMs }),
       (after) => expiries.dueBy(true, now.wallMs, after, { range, sinceMs: since.wallMs }),
     ];
+  }
+}
+
+function* reporting(search: Steps<DueKeys>, pass: Pass): Steps<DueKeys> {
+  try {
+    for (let step = search.next(); ; step = search.next()) {
+      if (step.done === true) return step.value;
+      yield step.value;
+      pass.report();
+    }
+  } finally {
+    search.return({ keys: [], isComplete: false });
   }
 }
 
