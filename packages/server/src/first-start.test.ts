@@ -114,7 +114,7 @@ test('a store restores itself again and again, is backed up when it is ready, an
   let [expected, highest] = [[] as string[], 0];
   for (const name of ['n1', 'n2', 'n3']) {
     await t.launch(settings, name);
-    assert.equal((await t.names(/files$/)).length, expected.length + 1);
+    assert.equal((await t.names(/copy\/(?!0+-).*files$/)).length, expected.length + 1);
     assert.equal(await t.keys(name), expected.join());
     assert.ok((await t.put(name, '', name)) > highest);
     expected = [...expected, name];

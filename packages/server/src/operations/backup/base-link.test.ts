@@ -9,10 +9,12 @@ import { BackupFixture } from '../../test-support/backup-fixture.ts';
 import { Archive } from './archive.ts';
 import { baseBackupSize } from './base-link.ts';
 import { digestStore } from './rebuilt-store.ts';
+import { pruneTimeline } from './retention.ts';
 import { followBackup } from './standby.ts';
 import { type Timeline, chooseTimeline, listTimelines } from './timelines.ts';
 
 const restores = true;
+const GUARD = /\/copy\/0{16}-.*\/files$/;
 const isPart = (call: string, name: string): boolean => call === 'put' && /\.\d{6}$/.test(name);
 const withoutParts = (t: BackupFixture): BackupPlace =>
   t.intercepted((call, name) => isPart(call, name) && Promise.reject(new Error('503')));
@@ -55,7 +57,8 @@ test('a link yields the same state as the parts of its base backup', async () =>
   await t.waitFor(t.send(pb.Lease.methods.leaseGrant, { id: 1n, ttl: 100 }));
   await t.waitFor(t.send(pb.KV.methods.put, { key: utf8('a'), lease: 1n }));
   await t.logInAsRoot();
-  await t.launch({ restores }, 'n2');
+  const keepsGuard = t.intercepted((call, name) => call === 'remove' && GUARD.test(name) && Promise.reject(new Error('403')));
+  await t.launch({ restores, place: keepsGuard }, 'n2');
   await t.stop('n2');
   const { name, index } = (await timelinesOf(t)).at(-1)?.bases[0] ?? assert.fail();
   const digest = async (): Promise<number> => {
@@ -78,6 +81,34 @@ test('the writes of a run that is killed during its upload are restored, and the
   assert.equal(await t.keys('n3'), 'a,b');
   assert.deepEqual(await t.names(/link$/), [`${name}/link`]);
   await t.stop('n3');
+});
+
+test('a timeline has a guard for as long as it depends on its link', async () => {
+  const t = new BackupFixture();
+  await killLinked(t);
+  const { id } = (await timelinesOf(t)).at(-1) ?? assert.fail();
+  await t.waitFor(pruneTimeline(t.target, id, { keepMs: 0 }));
+  await t.launch({ restores }, 'n3');
+  await t.launch({ restores }, 'n4');
+  await t.advance(2000);
+  await t.stop('n4');
+  assert.deepEqual(
+    (await t.names(GUARD)).map((name) => name.split('/')[0]),
+    [id],
+  );
+});
+
+test('a link that an earlier release has left of a removed timeline is no backup', async () => {
+  const t = new BackupFixture();
+  await killLinked(t);
+  await t.launch({ restores }, 'n3');
+  await t.stop('n3');
+  for (const { id } of (await timelinesOf(t)).slice(0, -1))
+    for (const name of await t.names(new RegExp(`^${id}`))) if (!name.endsWith('/link')) await t.target.remove(name);
+  assert.equal((await timelinesOf(t)).length, 1);
+  await t.launch({ restores }, 'n4');
+  assert.equal(await t.keys('n4'), 'a,b');
+  await t.stop('n4');
 });
 
 test('a standby follows a link', async () => {

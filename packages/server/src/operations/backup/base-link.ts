@@ -7,13 +7,18 @@
 // 2. Retention keeps that timeline for as long as it keeps a base backup that has only its link (`replaced-timelines.ts`).
 //
 // The link is an object of its own, and is never replaced by the manifest, because a repeated upload could bring it back.
-import { fromUtf8, utf8 } from '@distrokv/base';
+//
+// Earlier releases know no links, and an application may be rolled back to one. A link therefore counts only beside a guard, which
+// they take for a base backup that cannot be restored. Without it, they would overlook the timeline and go on from its parent.
+// When they remove a timeline, they leave its link behind but not the guard, so that link does not pass for a backup later.
+import { EMPTY, fromUtf8, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import { ServerError } from '../../common/errors.ts';
 import type { NewHistory } from '../../data-dir/new-history.ts';
 import { Archive, KeyMismatchError, MissingObjectError } from './archive.ts';
 import { readManifest } from './base-backup.ts';
+import { type BaseBackupRef, guardName } from './catalog.ts';
 import { type RestorePlan, planRestore } from './restore-plan.ts';
 
 /** The rewrite that has turned the state at `lineage.parent` into the first state of a timeline. */
@@ -34,10 +39,17 @@ interface StoredLink extends Omit<BaseLink, 'members' | 'clusterUuid'> {
 }
 
 /** The timeline must have the entries from its first state up to the base backup `base`. */
-export function writeLink(archive: Archive, base: string, link: BaseLink, digest: string | undefined): Promise<void> {
+export async function writeLink(
+  archive: Archive,
+  timeline: string,
+  base: BaseBackupRef,
+  link: BaseLink,
+  digest: string | undefined,
+): Promise<void> {
   const members = link.members.map((member) => pb.Member.encode(member).toBase64());
   const stored: StoredLink = { ...link, members, clusterUuid: link.clusterUuid.toBase64(), digest };
-  return archive.write(`${base}/link`, utf8(JSON.stringify(stored)));
+  await archive.write(`${base.name}/link`, utf8(JSON.stringify(stored)));
+  await archive.write(guardName(timeline, base), EMPTY);
 }
 
 /** Throws the errors of `Archive.read`, and `corrupt` if the target lacks the state that the link leads to. */

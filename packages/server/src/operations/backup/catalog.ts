@@ -5,6 +5,7 @@
 //   TIMELINE/copy/INDEX-REVISION-TIME/FILE.PART   a base backup: the files of a checkpoint
 //   TIMELINE/copy/INDEX-REVISION-TIME/files       its manifest, written last
 //   TIMELINE/copy/INDEX-REVISION-TIME/link        stands in for the files until then (`base-link.ts`)
+//   TIMELINE/copy/0-REVISION-TIME/files           the guard, without which a link does not count
 //   TIMELINE/segments/TO-FROM-REVISION-FIRST-LAST-BYTES-KEY-WRITER
 //                                                 a segment: committed entries of the Raft log
 //   TIMELINE/log/FROM-TO-REVISION-TIME            a segment in layout 1, which this version only reads
@@ -80,6 +81,13 @@ export function baseBackupName(timeline: string, { index, revision, timeMs }: Ma
   return `${timeline}/copy/${padded(index, revision, timeMs)}`;
 }
 
+/** No base backup has this index, because a leader has applied at least one entry. */
+export const GUARD_INDEX = 0;
+
+export function guardName(timeline: string, base: Mark): string {
+  return `${baseBackupName(timeline, { ...base, index: GUARD_INDEX })}/files`;
+}
+
 /** Returns the object name of a segment. `writer` is random, so that two writers never use the same name. */
 export function segmentName(timeline: string, segment: Omit<Segment, 'name' | 'bytes'>, writer: string): string {
   const { index, from, revision, firstMs, timeMs, plainBytes, keyId, kind } = segment;
@@ -92,7 +100,7 @@ export function describeRevision({ revision, timeMs }: Mark): string {
 }
 
 export interface ListedBaseBackup extends BaseBackupRef {
-  /** Whether the manifest or a link exists. */
+  /** Whether the manifest exists, or a link and its guard. */
   readonly isComplete: boolean;
   readonly objects: number;
   readonly bytes: number;
@@ -100,16 +108,20 @@ export interface ListedBaseBackup extends BaseBackupRef {
 
 const LINKED = { isComplete: true, isLinked: true } as const;
 
-/** Lists all base backups of a timeline in log order, including incomplete ones. */
+/** Lists all base backups of a timeline in log order, including incomplete ones. A guard is listed as one of those. */
 export async function listAllBaseBackups(archive: Archive, timeline: string): Promise<ListedBaseBackup[]> {
   const bases = new Map<string, ListedBaseBackup>();
+  let hasGuard = false;
   for await (const page of archive.scan(`${timeline}/copy/`))
     for (const object of page) {
       const [, name, index, revision, timeMs, file] = BASE_BACKUP_NAME.exec(object.name) ?? [];
       if (name === undefined || !isBackupObject(object.name)) continue;
       const { isComplete = false, isLinked = false, objects = 0, bytes = 0 } = bases.get(name) ?? {};
       const mark = { index: Number(index), revision: Number(revision), timeMs: Number(timeMs) };
-      const state = file === 'files' ? { isComplete: true } : isLinked || (file === 'link' && !isComplete) ? LINKED : { isComplete };
+      // It comes first in the listing.
+      if (mark.index === GUARD_INDEX) hasGuard ||= file === 'files';
+      const [isManifest, isLink] = [file === 'files' && mark.index !== GUARD_INDEX, file === 'link' && hasGuard];
+      const state = isManifest ? { isComplete: true } : isLinked || (isLink && !isComplete) ? LINKED : { isComplete };
       bases.set(name, { name, ...mark, ...state, objects: objects + 1, bytes: bytes + object.bytes });
     }
   return [...bases.values()].sort((a, b) => a.index - b.index || a.timeMs - b.timeMs);

@@ -178,7 +178,7 @@ export class LogShipper {
     if (this.#pending === undefined) return;
     const { link, written } = this.#pending;
     await this.shipAhead(base.index);
-    await writeLink(this.archive, base.name, link, digestAt(this.#options.log, base.index));
+    await writeLink(this.archive, this.timeline, base, link, digestAt(this.#options.log, base.index));
     this.base = { ...base, bytes: 0, isLinked: true };
     this.#pending = undefined;
     written.resolve();

@@ -4,7 +4,15 @@
 import { ServerError } from '../../common/errors.ts';
 import { Archive } from './archive.ts';
 import { readManifest } from './base-backup.ts';
-import { type ListedBaseBackup, isBackupObject, listAllBaseBackups, listSuccessors, scanLegacySegments, scanSegments } from './catalog.ts';
+import {
+  GUARD_INDEX,
+  type ListedBaseBackup,
+  isBackupObject,
+  listAllBaseBackups,
+  listSuccessors,
+  scanLegacySegments,
+  scanSegments,
+} from './catalog.ts';
 import { readHead } from './timeline-head.ts';
 import type { BackupPlace, StoredObject } from '../../common/backup-target.ts';
 import { forEachConcurrently } from './prefetch.ts';
@@ -39,7 +47,7 @@ export async function pruneTimeline(target: BackupPlace, timeline: string, optio
       'invalid-config',
       `${archive.titleOf(timeline)} was written by an earlier version that did not record ages: it can only be removed as a whole`,
     );
-  const all = await listAllBaseBackups(archive, timeline);
+  const all = await listRemovableBases(archive, timeline);
   const complete = all.filter(({ isComplete }) => isComplete);
   let oldestKept: ListedBaseBackup | undefined;
   for (const base of complete) {
@@ -88,10 +96,16 @@ export async function removeTimeline(target: BackupPlace, timeline: string, isDr
 
 /** Removes the base backups that have neither a manifest nor a link. With `keepsLast`, the newest stays, because a former leader may be writing it. */
 export async function removeUnfinishedBases(archive: Archive, timeline: string, keepsLast: boolean): Promise<void> {
-  const unfinished = (await listAllBaseBackups(archive, timeline)).filter(({ isComplete }) => !isComplete);
+  const unfinished = (await listRemovableBases(archive, timeline)).filter(({ isComplete }) => !isComplete);
   const remover = new Remover(archive, false);
   for (const { name } of keepsLast ? unfinished.slice(0, -1) : unfinished) await remover.removeBase(name);
   await remover.finish();
+}
+
+/** Leaves out the guard for as long as a link needs it. */
+async function listRemovableBases(archive: Archive, timeline: string): Promise<ListedBaseBackup[]> {
+  const all = await listAllBaseBackups(archive, timeline);
+  return all.some(({ isLinked }) => isLinked === true) ? all.filter(({ index }) => index !== GUARD_INDEX) : all;
 }
 
 class Remover {
