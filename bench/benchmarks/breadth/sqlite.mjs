@@ -31,7 +31,7 @@ const HOUR_MS = 3_600_000;
 
 /** @param {string} path */
 function syncFile(path) {
-  const descriptor = fs.openSync(path);
+  const descriptor = fs.openSync(path, 'r');
   fs.fsyncSync(descriptor);
   fs.closeSync(descriptor);
 }
