@@ -8,6 +8,10 @@ import { libraryEntries } from './entry-points.mjs';
 /** Matches `from './x.js'`, `import './x.js'` and `import("./x.js")`. */
 const specifiers = /(\bfrom |\bimport |\bimport\()(['"])([^'"]+)\2/g;
 
+/** The package exports no type of these workspaces. The compiler needs their declarations, but no user reads their comments. */
+const INTERNAL = /[\\/]packages[\\/](mvcc|raft)[\\/]dist[\\/]/;
+const DOC_COMMENTS = /^ *\/\*\*[^]*?\*\/\n/gm;
+
 /** Writes the declarations to `folder`/types, and one .d.ts file for each entry point to `folder`. */
 export function writeTypes(root, folder) {
   const written = new Set();
@@ -23,7 +27,7 @@ export function writeTypes(root, folder) {
       return prefix + quote + relativeSpecifier(target(file), target(declaration)) + quote;
     });
     mkdirSync(dirname(target(file)), { recursive: true });
-    writeFileSync(target(file), rewritten);
+    writeFileSync(target(file), INTERNAL.test(file) ? rewritten.replace(DOC_COMMENTS, '') : rewritten);
   };
   for (const [name, file] of Object.entries(libraryEntries)) {
     const declaration = resolve(root, file.replace(/\.js$/, '.d.ts'));
