@@ -40,7 +40,7 @@ the peer's in turn. "open" and "guest" compare with node:sqlite and the sqlite3 
 /** @param {Settings} settings */
 export const conditions = ({ cpu }) =>
   `The figures are ${cpu ? 'CPU times' : 'times'} in milliseconds unless a row names another unit, so a ratio above 1 is a loss. ` +
-  'Records have about 300 bytes, and every write is synced on all sides. A row that begins with "cold" has no warm-up.';
+  'Records have about 300 bytes, and every write is synced on all sides.';
 
 export const options = {
   stores: list('ways to use the store', Object.keys(STORES)),

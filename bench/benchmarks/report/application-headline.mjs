@@ -56,7 +56,8 @@ export function applicationHeadline() {
   const rows = COMPARISONS.flatMap(({ title, section, benchmark, row, sides, measurements }) => {
     const saved = readResults(benchmark)[row];
     if (saved === undefined) return [];
-    return measurements.map(([metric, label, bold]) => ({
+    const measured = measurements.filter(([metric]) => saved.rounds[0][sides[0]][metric] !== undefined);
+    return measured.map(([metric, label, bold]) => ({
       run: saved.run,
       cells: [`[${title}](docs/performance.md#${section}): ${label}`, ...bold(mediansOf(saved.rounds, metric, sides))],
     }));
