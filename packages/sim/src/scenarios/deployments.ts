@@ -48,6 +48,8 @@ export async function deploymentsScenario(world: World, _seed: number, witness: 
   }
   await host.kill();
   await host.settle();
+  await host.killWhileLinked();
+  await host.settle();
   await host.kill();
   const restored = await restore(world, host.target, {});
   if (restored instanceof ServerError) throw restored;
@@ -113,6 +115,18 @@ class Host {
     }
     this.#store.partMs = 0;
   };
+
+  /** Random steps seldom kill a run between its first write and the end of its upload, so every seed does that once. */
+  async killWhileLinked(): Promise<void> {
+    // A run links only to a complete base backup.
+    await this.#world.sleep(10_000);
+    this.#store.partMs = 2000;
+    const deployment = this.#deploy();
+    await deployment.started.promise;
+    await this.#write(deployment);
+    await this.kill();
+    this.#store.partMs = 0;
+  }
 
   readonly breakTarget = async (): Promise<void> => {
     const { random } = this.#world;
