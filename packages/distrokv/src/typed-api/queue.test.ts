@@ -226,7 +226,8 @@ slowTest('a worker reads no key twice, and still runs a job that is put behind i
   await queue.send('');
   await untilEmpty();
   const starts = reads.mock.calls.map(({ arguments: [key] }) => fromUtf8(key as Uint8Array)).filter((key) => /^q\/todo\/\d/.test(key));
-  assert.deepEqual([ran, starts.length, new Set(starts).size], [jobs + 2, 2, 2]);
+  // The first page has 32 jobs, and the pages that continue it have 128, 512, 1,000 and the rest.
+  assert.deepEqual([ran, starts.length, new Set(starts).size], [jobs + 2, 4, 4]);
 });
 
 test('a worker runs a job once whose claim was applied but not answered', async (t) => {
