@@ -226,7 +226,7 @@ slowTest('a worker reads no key twice, and still runs a job that is put behind i
   await queue.send('');
   await untilEmpty();
   const starts = reads.mock.calls.map(({ arguments: [key] }) => fromUtf8(key as Uint8Array)).filter((key) => /^q\/todo\/\d/.test(key));
-  // The first page has 32 jobs, and the pages that continue it have 128, 512, 1,000 and the rest.
+  // The pages grow from 32 jobs, so this backlog takes four.
   assert.deepEqual([ran, starts.length, new Set(starts).size], [jobs + 2, 4, 4]);
 });
 
