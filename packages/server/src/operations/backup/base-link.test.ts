@@ -98,6 +98,25 @@ test('a timeline has a guard for as long as it depends on its link', async () =>
   );
 });
 
+test('a run that loses its guard uploads a base backup before it acknowledges more', async () => {
+  const t = new BackupFixture();
+  await t.launch({ restores });
+  await t.put('a');
+  let isFailing = true;
+  const place = t.intercepted((call, name) => isFailing && isPart(call, name) && Promise.reject(new Error('503')));
+  await t.launch({ restores, place }, 'n2');
+  const guards = (await t.names()).filter((name) => /\/copy\/0{16}-/.test(name));
+  assert.equal(guards.length, 1);
+  for (const name of guards) await t.target.remove(name);
+  await t.advance(11_000);
+
+  await assert.rejects(t.put('b', '', 'n2'));
+  isFailing = false;
+  await t.advance(70_000);
+  await t.put('c', '', 'n2');
+  assert.match((await t.rebuild()).keys, /^a,(b,)?c$/);
+});
+
 test('a link that an earlier release has left of a removed timeline is no backup', async () => {
   const t = new BackupFixture();
   await killLinked(t);

@@ -278,9 +278,12 @@ export class LogShipper {
    * but they are useless without their base backup.
    */
   async hasLostBase(): Promise<boolean> {
-    if (this.base === undefined) return false;
+    const { archive, timeline, base } = this;
+    if (base === undefined) return false;
+    // A link counts only beside its guard, and one listing shows both.
+    if (base.isLinked === true) return (await listBaseBackups(archive, timeline)).every(({ name }) => name !== base.name);
     try {
-      await this.archive.get(`${this.base.name}/${this.base.isLinked === true ? 'link' : 'files'}`);
+      await archive.get(`${base.name}/files`);
       return false;
     } catch (error) {
       if (error instanceof MissingObjectError) return true;
