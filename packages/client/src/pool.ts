@@ -341,7 +341,7 @@ export class Pool implements Dispatcher, Disposable {
     });
   }
 
-  /** The member has held the call and made progress, so there is no delay, and the timeout begins anew. */
+  /** The member has held the call and made progress, so there is no delay, and the timeout restarts. */
   #restart<A>(send: Send<A>, call: PoolCall): Promise<A> {
     return this.isClosed ? Promise.reject(closedError()) : this.#start(send, call);
   }

@@ -1,4 +1,4 @@
-// The queue of overdue keys that calls are waiting for. Flows take turns.
+// The queue of overdue keys that calls are waiting for. It serves the flows round-robin.
 import { FairQueue } from '@distrokv/base';
 import { MAX_DUE_KEYS } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';

@@ -27,7 +27,7 @@ import type { Timeline } from './timelines.ts';
 
 /** The result of the restore at a start. */
 export interface Restored {
-  /** What it has listed after its claim. */
+  /** The timelines that the start listed after its claim. */
   readonly timelines: readonly Timeline[];
   /** Returns the link for the first base backup, if that may have one. Later calls return undefined. */
   takeLink(): BaseLink | undefined;
