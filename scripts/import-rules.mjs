@@ -22,7 +22,7 @@ const importPattern = /^(?:import|export)\s(?:[^'";`]*?\sfrom\s)?'([^']+)'|\bimp
  */
 const layersByPackage = {
   '@distrokv/lsm': [
-    ['api', 'engine.ts', 'errors.ts', 'fail-stop.ts', 'file-names.ts', 'options.ts'],
+    ['api', 'engine.ts', 'errors.ts', 'fail-stop.ts', 'file-names.ts', 'options.ts', 'pages.ts'],
     ['keys'],
     ['log', 'memtable', 'table'],
     ['tree'],

@@ -12,6 +12,7 @@
 //
 // WAL records (write/batch.ts) hold entries in the same little-endian layout, so they are copied in without conversion.
 import { assert, compareRanges, copyRange, writeUint32, writeUint64 } from '@distrokv/base';
+import { allocatePages } from '../pages.ts';
 import type { PendingEntry } from './pending-entry.ts';
 
 const ENTRY_WORDS = 4;
@@ -50,8 +51,8 @@ export class Arena {
 
   /** Wraps a buffer whose first `end` words hold entries. `end` is 0 for a new arena. */
   constructor(buffer: SharedArrayBuffer, end: number) {
-    this.#words = new Int32Array(buffer);
-    this.bytes = new Uint8Array(buffer);
+    this.#words = new Int32Array(buffer, 0, buffer.byteLength / 4);
+    this.bytes = new Uint8Array(buffer, 0, buffer.byteLength);
     this.end = end;
   }
 
@@ -133,9 +134,9 @@ export class Arena {
     // Grow by half instead of doubling. Usually only the last write group overflows, and an arena that stays near its
     // nominal size can be recycled for the next memtable.
     const length = Math.max(words, Math.min(Math.ceil(this.#words.length * 1.5), MAX_WORDS));
-    const larger = new Int32Array(new SharedArrayBuffer(length * 4));
+    const larger = new Int32Array(allocatePages(length * 4), 0, length);
     larger.set(this.#words);
     this.#words = larger;
-    this.bytes = new Uint8Array(larger.buffer);
+    this.bytes = new Uint8Array(larger.buffer, 0, larger.byteLength);
   }
 }

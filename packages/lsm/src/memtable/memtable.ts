@@ -16,6 +16,7 @@ import { assert, commonPrefix } from '@distrokv/base';
 import { LINE_BYTES, addToLine, hashKey, lineOf, lineMayContain } from '../keys/bloom.ts';
 import { NEWEST } from '../keys/cursor.ts';
 import { abbreviateKey } from '../keys/abbreviated-keys.ts';
+import { allocatePages } from '../pages.ts';
 import { RANGE_DELETE_ID } from './memtable-arena.ts';
 import {
   CHILDREN,
@@ -63,8 +64,8 @@ export interface MemtableMemory extends Pick<SharedMemtable, 'arena' | 'nodes'> 
  */
 export function allocateMemtableMemory(bytes: number): MemtableMemory {
   return {
-    arena: new SharedArrayBuffer((bytes + (bytes >>> 5) + 4096) & ~7),
-    nodes: new SharedArrayBuffer(((bytes >>> 2) + 8 * NODES_START) & ~7),
+    arena: allocatePages((bytes + (bytes >>> 5) + 4096) & ~7),
+    nodes: allocatePages(((bytes >>> 2) + 8 * NODES_START) & ~7),
     filter: new Uint8Array((1 + Math.floor(bytes / BYTES_PER_LINE)) * LINE_BYTES),
   };
 }
@@ -308,10 +309,10 @@ export class Memtable extends MemtableView {
   #newNode(words: number): number {
     const node = this.#nodesEnd;
     if (node + words > this.nodes.length) {
-      const larger = new Int32Array(new SharedArrayBuffer(this.nodes.length * 8));
+      const larger = new Int32Array(allocatePages(this.nodes.length * 8), 0, this.nodes.length * 2);
       larger.set(this.nodes);
       this.nodes = larger;
-      this.abbrevs = new Float64Array(larger.buffer);
+      this.abbrevs = new Float64Array(larger.buffer, 0, larger.length / 2);
     }
     this.#nodesEnd += words;
     // The buffer may be recycled, so reset the entry count.

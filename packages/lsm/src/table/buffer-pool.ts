@@ -14,6 +14,7 @@
 // A buffer may be released only by its last user; see `CacheEntry.hold`.
 
 import { EMPTY } from '@distrokv/base';
+import { allocatePages } from '../pages.ts';
 
 /** The part of `Block` (block.ts) that the pool touches while the object waits for reuse. */
 interface PooledBlock {
@@ -149,14 +150,6 @@ export class BufferPool {
   releaseBlock(block: PooledBlock): void {
     if (this.#blocks.length < MAX_BLOCKS) this.#blocks.push(block);
   }
-}
-
-/**
- * Allocates directly from the OS instead of the malloc heap, which V8 does for growable buffers. With a
- * SharedArrayBuffer, being growable makes no difference to readers.
- */
-function allocatePages(bytes: number): SharedArrayBuffer {
-  return new SharedArrayBuffer(bytes, { maxByteLength: bytes });
 }
 
 function sizeClassOf(length: number): number {
