@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import type { Client, etcdserverpb as pb } from '@distrokv/client';
 import { MemoryFileSystem } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
-import { type Lock, type Store, sessionStore, storeOn } from '@distrokv/kv';
+import { type Lock, type Store, sessionStore, storeOn, text } from '@distrokv/kv';
 import { clientEnv, createTestEnvironment, startMember } from '../testing/memory-member.ts';
 import { createInProcessClient } from './in-process-client.ts';
 
@@ -48,6 +48,7 @@ async function embed(t: TestContext): Promise<Embedded> {
     env,
     close: () => client.close(),
     peek: (key, end) => server.peek(key, end),
+    peekRange: server.peekRange,
     peekExpiry: server.peekExpiry,
   });
   testEnv.host.stay?.begin();
@@ -184,3 +185,41 @@ for (const [name, claim] of Object.entries(CLAIMS)) {
     assert.deepEqual(codes.sort(), [...Array<string>(19).fill('busy'), 'held']);
   });
 }
+
+test('a page of a queue needs no request, and equals the page that requests read', async (t) => {
+  const { kv, regular, sent } = await embed(t);
+  const queue = kv.queue('q', text);
+  const large = 'x'.repeat(10_000);
+  for (const options of [{}, { id: 'é/1' }, { group: 'a' }, { priority: 5 }, { delay: '1h' }] as const) await queue.send('small', options);
+  sent.length = 0;
+  const page = await queue.list('waiting').page();
+  assert.deepEqual([page.items.length, sent], [4, []]);
+  assert.deepEqual(page, await regular.queue('q', text).list('waiting').page());
+
+  // Memory does not answer for a large value, or for many keys.
+  await queue.send(large, { priority: 5 });
+  await Promise.all(Array.from({ length: 200 }, (_, i) => queue.send(`${i}`)));
+  for (const limit of [2, 100, 300]) {
+    const [first, second] = [queue.list('waiting', { limit }), regular.queue('q', text).list('waiting', { limit })];
+    const { cursor } = await first.page();
+    assert.deepEqual(await first.toArray(), await second.toArray());
+    for (const at of [undefined, cursor]) assert.deepEqual(await first.page(at), await second.page(at));
+  }
+});
+
+test('a page of a queue stays at its revision if the store changes between its reads', async (t) => {
+  const { kv, regular, interceptOnce } = await embed(t);
+  const [queue, other] = [kv.queue('q', text), regular.queue('q', text)];
+  // The large value forces a request, during which the later jobs change.
+  await queue.send('x'.repeat(10_000), { priority: 5 });
+  const removed = await queue.send('removed');
+  await queue.send('kept');
+  const expected = await other.list('waiting').page();
+  interceptOnce('Range', async (send) => {
+    await other.cancel(removed);
+    await other.send('added');
+    return send();
+  });
+  assert.deepEqual(await queue.list('waiting').page(), expected);
+  assert.equal(await other.get(removed), undefined);
+});

@@ -18,6 +18,10 @@ export interface PackedRow {
   readonly start: number;
   readonly end: number;
   readonly modRevision: number;
+  /** These three are 0 in a read with `keysOnly`. */
+  readonly createRevision: number;
+  readonly version: number;
+  readonly lease: bigint;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }

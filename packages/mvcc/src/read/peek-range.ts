@@ -26,13 +26,20 @@ export class PackedRow {
   readonly start: number;
   readonly end: number;
   readonly modRevision: number;
+  /** These three are 0 in a read with `keysOnly`. */
+  readonly createRevision: number;
+  readonly version: number;
+  readonly lease: bigint;
 
-  constructor(bytes: Uint8Array, keyStart: number, start: number, end: number, modRevision: number) {
+  constructor(bytes: Uint8Array, keyStart: number, start: number, end: number, modRevision: number, head: RecordHead) {
     this.bytes = bytes;
     this.keyStart = keyStart;
     this.start = start;
     this.end = end;
     this.modRevision = modRevision;
+    this.createRevision = head.createRevision;
+    this.version = head.version;
+    this.lease = head.lease;
   }
 
   get key(): Uint8Array {
@@ -64,6 +71,7 @@ export function peekRange(kv: Keyspace, { key, rangeEnd, limit, keysOnly, revers
   const pairs: PackedRow[] = [];
   let bytes = EMPTY;
   let used = 0;
+  head.clear();
   const keys = new KeyScan(kv, keyRange(key, rangeEnd), { at, reverse, nonBlocking: true });
   try {
     for (;;) {
@@ -82,7 +90,7 @@ export function peekRange(kv: Keyspace, { key, rangeEnd, limit, keysOnly, revers
       }
       const start = copyRange(rowKey, 0, rowKey.length, bytes, used);
       const end = copyRange(record, valueStart, record.length, bytes, start);
-      pairs.push(new PackedRow(bytes, used, start, end, keys.modRevision));
+      pairs.push(new PackedRow(bytes, used, start, end, keys.modRevision, head));
       used = end;
     }
   } finally {
