@@ -182,9 +182,9 @@ const isSimulator = (file) => file.startsWith('packages/sim/');
 
 /**
  * Tests of real processes spend much of their time waiting, and the simulator's tests need nothing but CPU time. At the
- * lowest priority, they fill those gaps without delaying anything else. They can take as long as the whole run, so a
- * shorter `--test-timeout` does not apply to them.
+ * lowest priority, they fill those gaps without delaying anything else. On a slow machine, there are no gaps, and one of
+ * them waits for the whole run. So they have a time limit of their own.
  */
 function runInBackground(root, files) {
-  return runFiles([], files, { cwd: root, capture: true, lowPriority: true });
+  return runFiles([`--test-timeout=${4 * TIMEOUT_MS}`], files, { cwd: root, capture: true, lowPriority: true });
 }

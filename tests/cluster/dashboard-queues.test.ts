@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError, connect, text } from '@distrokv/kv';
 import { Browser } from '../support/browser.ts';
 import { TestCluster } from '../support/cluster.ts';
@@ -55,7 +56,11 @@ test('the dashboard shows queues and retries dead jobs, opens folder chains, and
   await using _worker = mails.work(() => undefined, { concurrency: 10 });
   const stop = new AbortController();
   const load = (async () => {
-    while (!stop.signal.aborted) await kv.transaction(async (tx) => Array.from({ length: 20 }, () => tx.send(mails, 'load')));
+    while (!stop.signal.aborted) {
+      await kv.transaction(async (tx) => Array.from({ length: 20 }, () => tx.send(mails, 'load')));
+      // At full speed, the load would take the CPU from the browser.
+      await sleep(100);
+    }
   })();
   try {
     await page.waitForText(/[1-9][\d.\s]*\/s\s+Sent\s+[1-9][\d.\s]*\/s\s+Done\s+0 \/s\s+Failed attempts/);

@@ -42,7 +42,9 @@ async function checkedStatuses(scene: Scene, untilMs: number): Promise<string[]>
     );
     const [leader] = rafts.filter(({ raft }) => raft.role === 'leader').sort((a, b) => b.raft.term - a.raft.term);
     check(/^(n\d) (is the leader|still leads)/.exec(text)?.[1] === leader?.name, `the leader is ${leader?.name}`);
-    const named = (predicate: string): string[] => new RegExp(`[^.]* (is|are) ${predicate}\\.`).exec(detail)?.[0].match(/n\d/g) ?? [];
+    const sentences = detail.split('.');
+    const named = (predicate: string): string[] =>
+      sentences.find((each) => each.endsWith(` is ${predicate}`) || each.endsWith(` are ${predicate}`))?.match(/n\d/g) ?? [];
     for (const { name, process } of machines) {
       check(named('paused').includes(name) === (process?.running !== undefined && process.gate.isPaused), `not so ${name}`);
       if (process !== undefined) started.add(name);
