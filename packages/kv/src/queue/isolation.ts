@@ -21,7 +21,7 @@ export class Isolation {
   #holders = 0;
   /** How long the last turn held back other jobs. */
   #lastTurnMs = 0;
-  /** Resolves when the last suspect has had its turn. */
+  /** Resolves when the last suspect has had its turn. It is no `Mutex`, because a suspect whose worker stops leaves the line at once. */
   #tail: Promise<void> = Promise.resolve();
 
   static of(session: Session): Isolation {

@@ -7,6 +7,7 @@
 // The disk counts as full from the first out-of-space error until the reserve is refilled, the blocked work would fit
 // in addition to it, and nothing is blocked any more. This is polled twice a second, so the engine recovers
 // automatically.
+import { Mutex } from '@distrokv/base';
 import { type Env, FsError, type Logger, type Timer } from '@distrokv/env';
 import { RESERVE } from '../file-names.ts';
 
@@ -53,7 +54,7 @@ export class DiskSpace {
   readonly #listeners: ((isFull: boolean) => void)[] = [];
   #blocked: BlockedWork | undefined;
   /** Serializes operations on the reserve file. */
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #mutex = new Mutex();
   readonly #initialBytes: number;
   #reserveBytes: number;
   #borrowers = 0;
@@ -112,7 +113,7 @@ export class DiskSpace {
 
   /** Truncates the reserve file to free its space. */
   async release(): Promise<void> {
-    await this.#enqueue(() => this.#resize(0));
+    await this.#mutex.run(() => this.#resize(0));
   }
 
   /** Grows the reserve, if necessary, so that memtables of this total size can be flushed. */
@@ -125,7 +126,7 @@ export class DiskSpace {
 
   /** Fills the reserve as far as free space allows. */
   async fillReserve(): Promise<void> {
-    await this.#enqueue(async () => {
+    await this.#mutex.run(async () => {
       if (this.#borrowers > 0 || (await this.#resize(this.#reserveBytes))) return;
       this.markFull();
     });
@@ -167,24 +168,18 @@ export class DiskSpace {
     this.#isClosed = true;
     this.#growthTimer?.cancel();
     this.#timer?.cancel();
-    await this.#enqueue(() => this.#resize(this.#isFull ? this.#reserveBytes : this.#initialBytes));
+    await this.#mutex.run(() => this.#resize(this.#isFull ? this.#reserveBytes : this.#initialBytes));
   }
 
   get #path(): string {
     return `${this.#options.directory}/${RESERVE}`;
   }
 
-  #enqueue<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#queue.then(work);
-    this.#queue = done.catch(() => {});
-    return done;
-  }
-
   /** Checks whether a full disk has enough space again, and retries the blocked work. */
   async poll(): Promise<boolean> {
     const blocked = this.#blocked;
     if (blocked === undefined) return false;
-    const hasSpace = await this.#enqueue(() => this.#hasSpaceFor(blocked.neededBytes()));
+    const hasSpace = await this.#mutex.run(() => this.#hasSpaceFor(blocked.neededBytes()));
     if (!this.#isFull || this.#isClosed) return hasSpace;
     if (!blocked.retry(hasSpace) && hasSpace) this.#setFull(false);
     return hasSpace;

@@ -10,7 +10,7 @@
 // a new manifest is written under a temporary name and renamed over the old one, so there is no `CURRENT` file.
 //
 // Unlike in LevelDB, a table's key bounds are stored in the table itself, and flushed range tombstones are stored here.
-import { EMPTY, messageOf } from '@distrokv/base';
+import { EMPTY, Mutex, messageOf } from '@distrokv/base';
 import { type Env, type File, FsError, type Logger } from '@distrokv/env';
 import {
   type LogContents,
@@ -142,7 +142,7 @@ export class Manifest {
   /** Set after a rewrite. Until the directory is synced, a crash can bring back the previous manifest. */
   #needsDirectorySync = false;
   /** Serializes appends. */
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #mutex = new Mutex();
   /** The fatal error of an earlier append. The file's contents are unknown from then on. */
   #failure: LsmError | undefined;
 
@@ -191,28 +191,27 @@ export class Manifest {
    * transient is fatal, for queued appends too, because a successful sync after a failed one proves nothing.
    */
   append(edit: VersionEdit): Promise<void> {
-    const done = this.#queue.then(() => {
+    return this.#mutex.run(async () => {
       if (this.#failure !== undefined) throw this.#failure;
-      return this.#append(edit);
+      try {
+        await this.#append(edit);
+      } catch (error) {
+        const message = `manifest cannot be updated after an earlier failure: ${messageOf(error)}`;
+        if (!isTransient(error)) this.#failure = new LsmError('failed', message, { cause: error });
+        throw error;
+      }
     });
-    this.#queue = done.catch((error: unknown) => {
-      if (!isTransient(error))
-        this.#failure ??= new LsmError('failed', `manifest cannot be updated after an earlier failure: ${messageOf(error)}`, {
-          cause: error,
-        });
-    });
-    return done;
   }
 
   async close(): Promise<void> {
-    await this.#queue;
+    await this.#mutex.idle();
     // Every edit is synced, so a file that is already closed lacks only the close marker, as it would after a crash.
     if (!this.#needsReopen) await this.#log.close();
   }
 
   /** Closes the file without syncing it, after a fatal error. */
   async drop(): Promise<void> {
-    await this.#queue;
+    await this.#mutex.idle();
     if (!this.#needsReopen) await this.#log.drop();
   }
 

@@ -1,6 +1,6 @@
 // Runs the engine's ingestions one at a time, from copying the files to installing the tables in their level. ingest.ts
 // explains the procedure.
-import { defined } from '@distrokv/base';
+import { Mutex, defined } from '@distrokv/base';
 import { isTransient } from '@distrokv/log-file';
 import type { IngestReport, Keyspace } from '../engine.ts';
 import type { VersionedEntry } from '../api/write.ts';
@@ -39,8 +39,8 @@ type Copy = (keyspace: KeyspaceState, version: number | undefined, options: RunW
 
 export class Ingester {
   readonly #options: IngesterOptions;
-  /** The tail of the promise chain that serializes ingestions. */
-  #queue: Promise<unknown> = Promise.resolve();
+  /** Serializes ingestions. */
+  readonly #mutex = new Mutex();
   bytesWritten = 0;
 
   constructor(options: IngesterOptions) {
@@ -56,14 +56,12 @@ export class Ingester {
   }
 
   #enqueue(keyspace: Keyspace, copy: Copy): Promise<IngestReport> {
-    const done = this.#queue.then(() => this.#ingest(stateOf(keyspace, this.#options.owner), copy));
-    this.#queue = done.catch(() => {});
-    return done;
+    return this.#mutex.run(() => this.#ingest(stateOf(keyspace, this.#options.owner), copy));
   }
 
-  /** Resolves when the ingestions queued so far have finished. */
-  async idle(): Promise<void> {
-    await this.#queue;
+  /** Resolves when no ingestion is in progress or queued. */
+  idle(): Promise<void> {
+    return this.#mutex.idle();
   }
 
   async #ingest(keyspace: KeyspaceState, copy: Copy): Promise<IngestReport> {

@@ -16,7 +16,7 @@
 // an interrupted transfer can resume. The log must retain the entries after the checkpoint (`neededAfter`), or the
 // follower would need another snapshot at once. Transfers are throttled to protect foreground writes, unless the log
 // has grown so much that those entries are at risk.
-import { type LogIndex, type MemberId, defined, hexId, messageOf } from '@distrokv/base';
+import { type LogIndex, type MemberId, Mutex, defined, hexId, messageOf } from '@distrokv/base';
 import { type Env, type File, type Logger, Pacer, type Timer } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import { type Engine, isStoreFile } from '@distrokv/lsm';
@@ -238,8 +238,8 @@ class CheckpointReader implements SnapshotSource {
   /** Resolves when the rate limit allows the next chunk. The delay for a chunk runs concurrently with reading it. */
   #throttle: Promise<void> = Promise.resolve();
   #open: { readonly fileIndex: number; readonly file: File } | undefined;
-  /** Settles after the last read or close. They run one at a time, because they share `#open`. */
-  #queue: Promise<unknown> = Promise.resolve();
+  /** Reads and the close run one at a time, because they share `#open`. */
+  readonly #mutex = new Mutex();
 
   constructor(env: Env, checkpoint: Checkpoint, pace: (bytes: number) => Promise<void>) {
     this.#env = env;
@@ -250,17 +250,11 @@ class CheckpointReader implements SnapshotSource {
   }
 
   read(file: number, offset: number, length: number): Promise<Uint8Array> {
-    return this.#enqueue(() => this.#read(file, offset, length));
+    return this.#mutex.run(() => this.#read(file, offset, length));
   }
 
   close(): Promise<void> {
-    return this.#enqueue(() => this.#closeFile());
-  }
-
-  #enqueue<T>(operation: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(operation);
-    this.#queue = result.catch(() => {});
-    return result;
+    return this.#mutex.run(() => this.#closeFile());
   }
 
   async #read(file: number, offset: number, length: number): Promise<Uint8Array> {

@@ -1,7 +1,7 @@
 // Creates etcd snapshots of a running member for the Maintenance.Snapshot RPC. A checkpoint captures the store at one
 // revision by hard-linking its SSTables, so clients are not blocked. A worker thread converts the checkpoint to a
 // snapshot file, which is removed after it has been sent.
-import { messageOf } from '@distrokv/base';
+import { Mutex, messageOf } from '@distrokv/base';
 import { type Env, type File, type Logger, TimeSlice, withDiskRemedy } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import type { Store } from '@distrokv/mvcc';
@@ -36,8 +36,8 @@ export interface EtcdSnapshotFile {
 export class EtcdSnapshotCreator {
   readonly #options: EtcdSnapshotCreatorOptions;
   #count = 0;
-  /** The tail of the queue. Snapshots are created one at a time. */
-  #queue: Promise<unknown> = Promise.resolve();
+  /** Snapshots are created one at a time. */
+  readonly #mutex = new Mutex();
 
   constructor(options: EtcdSnapshotCreatorOptions) {
     this.#options = options;
@@ -48,17 +48,11 @@ export class EtcdSnapshotCreator {
    * or with the signal's reason if it aborts.
    */
   async create(signal: AbortSignal): Promise<EtcdSnapshotFile> {
-    const previous = this.#queue;
-    const done: PromiseWithResolvers<void> = Promise.withResolvers();
-    this.#queue = done.promise;
-    await previous;
     try {
-      return await this.#create(signal);
+      return await this.#mutex.run(() => this.#create(signal));
     } catch (error) {
       if (signal.aborted) throw signal.reason;
       throw new GrpcError('unavailable', withDiskRemedy(`failed to create snapshot: ${messageOf(error)}`, error), { cause: error });
-    } finally {
-      done.resolve();
     }
   }
 
