@@ -17,7 +17,7 @@ export { raiseAlarm, raiseRevision } from './migration.ts';
 export { moveLeader, type MoveLeaderOptions } from './move-leader.ts';
 export type { CallOptions, PoolOptions, TlsOptions } from './pool.ts';
 export type { ListQuotasOptions, QuotaCalls, SetQuotaOptions, SetRateLimitOptions } from './quotas.ts';
-export { Backoff, type RetryOptions, retry } from './retry.ts';
+export { type RetryOptions, retry, retryBackoff } from './retry.ts';
 export {
   type FailureClass,
   OVER_A_SIZE_LIMIT,

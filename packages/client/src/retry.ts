@@ -1,4 +1,5 @@
 // The retry loop and its delays. `retry-policy.ts` decides which failures are worth a retry.
+import { Backoff } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import { cancelledError } from './outcome.ts';
 import { isTemporaryFailure } from './retry-policy.ts';
@@ -9,26 +10,9 @@ const MAX_DELAY_MS = 2000;
 /** A call with a deadline must not sleep through the end of an election. */
 const MAX_DELAY_WITHIN_CALL_MS = 400;
 
-/** Exponential backoff with jitter, so that clients which failed together do not return together. */
-export class Backoff {
-  readonly #random: Env['random'];
-  readonly #maxMs: number;
-  #ceilingMs = INITIAL_DELAY_MS;
-
-  constructor(random: Env['random'], maxMs: number = MAX_DELAY_MS) {
-    this.#random = random;
-    this.#maxMs = maxMs;
-  }
-
-  nextMs(): number {
-    const ceilingMs = this.#ceilingMs;
-    this.#ceilingMs = Math.min(2 * ceilingMs, this.#maxMs);
-    return Math.ceil((ceilingMs * (1 + this.#random.float())) / 2);
-  }
-
-  reset(): void {
-    this.#ceilingMs = INITIAL_DELAY_MS;
-  }
+/** The backoff of a client. Each delay is between half of its nominal length and all of it. */
+export function retryBackoff(random: Env['random'], maxMs: number = MAX_DELAY_MS): Backoff {
+  return new Backoff({ firstMs: INITIAL_DELAY_MS, maxMs, jitter: (delayMs) => Math.ceil((delayMs * (1 + random.float())) / 2) });
 }
 
 export interface RetryOptions {
@@ -53,7 +37,7 @@ export async function retry<A>(env: RetryEnv, attempt: () => Promise<A>, options
 /** Like `retry`, once the first attempt has failed with `error`. A hot path thus pays nothing until then. */
 export async function retryAfter<A>(error: unknown, env: RetryEnv, attempt: () => Promise<A>, options: RetryOptions): Promise<A> {
   const { signal, deadlineMs, shouldRetry = isTemporaryFailure, onRetry } = options;
-  const backoff = new Backoff(env.random, deadlineMs === undefined ? MAX_DELAY_MS : MAX_DELAY_WITHIN_CALL_MS);
+  const backoff = retryBackoff(env.random, deadlineMs === undefined ? MAX_DELAY_MS : MAX_DELAY_WITHIN_CALL_MS);
   for (let failures = 1; shouldRetry(error); failures++) {
     const delayMs = backoff.nextMs();
     // An attempt with hardly any time left would only turn a definite failure into a timeout.

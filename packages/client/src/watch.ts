@@ -14,7 +14,7 @@ import { ClientError } from './errors.ts';
 import { LinkedSignal } from './linked-signal.ts';
 import { withOwnBuffers } from './own-buffers.ts';
 import { summarizeRequest } from './request-summary.ts';
-import { Backoff } from './retry.ts';
+import { retryBackoff } from './retry.ts';
 import { isTemporaryFailure } from './retry-policy.ts';
 import { SeenHistory, sharedList } from './seen-history.ts';
 import { sleep } from './sleep.ts';
@@ -96,7 +96,7 @@ export async function* watch(
   let highestRevision = afterRevision ?? 0;
   history.revision = highestRevision;
   let firstStoreId: string | undefined;
-  const backoff = new Backoff(pool.random);
+  const backoff = retryBackoff(pool.random);
   using cancel = new LinkedSignal(options.signal, ended);
   const isAborted = (): boolean => cancel.signal.aborted;
   using stop = new LinkedSignal(cancel.signal, pool.closed);

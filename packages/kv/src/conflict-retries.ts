@@ -3,7 +3,7 @@
 // Writers in the same process that contend for a key queue up locally, because running them concurrently would only
 // cause conflicts. Conflicts with other processes are retried with jittered exponential backoff, until a time budget is
 // used up.
-import { hex } from '@distrokv/base';
+import { Backoff, hex } from '@distrokv/base';
 import { KvError, isPassing } from './errors.ts';
 import type { Session } from './session.ts';
 
@@ -27,7 +27,8 @@ export class ConflictRetries implements Disposable {
   hasRetried = false;
   readonly #session: Session;
   #startMs: number;
-  #backoffMs = 0;
+  /** The first retry has no delay, and creates this. */
+  #backoff: Backoff | undefined;
   /** The key that is locked locally, in hex. */
   #key: string | undefined;
   #unlock: () => void = () => undefined;
@@ -50,9 +51,9 @@ export class ConflictRetries implements Disposable {
       return true;
     }
     // Without jitter, the same contenders would collide again.
-    const delayMs = this.#backoffMs * random.float();
+    const delayMs = (this.#backoff?.nextMs() ?? 0) * random.float();
     if (delayMs > 0) await this.#session.keepProcessAlive(() => this.#session.sleep(delayMs, signal));
-    this.#backoffMs = Math.min(MAX_BACKOFF_MS, Math.max(INITIAL_BACKOFF_MS, 2 * this.#backoffMs));
+    this.#backoff ??= new Backoff({ firstMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS });
     return true;
   }
 

@@ -12,7 +12,7 @@
 //
 // The channel itself retries only calls that the server provably did not process (see call.ts). Failover between
 // members and hedging belong to the `client` package.
-import { messageOf } from '@distrokv/base';
+import { Backoff, messageOf } from '@distrokv/base';
 import { type Env, NO_DNS_ANSWER, type Socket, type Timer, createNodeEnv, socketPathOf } from '@distrokv/env';
 import type { ConnectionOptions } from '@distrokv/http2';
 import type { Waiter } from '../outbox.ts';
@@ -84,7 +84,7 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
   #nextEndpoint = 0;
   #consecutiveFailures = 0;
   #lastError: CloseReason = { message: 'no connection' };
-  #backoffMs = INITIAL_BACKOFF_MS;
+  readonly #backoff: Backoff;
   #backoffTimer: Timer | undefined;
   #attempt: AbortController | undefined;
   /** The connection that new calls use. */
@@ -103,6 +103,12 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
     this.#endpoints = targets.map((text) => parseTarget(text.trim(), options));
     this.maxReceiveBytes = options.maxReceiveBytes ?? MAX_MESSAGE_BYTES;
     this.deadlines = new Deadlines(this.env.clock, this.env.timers);
+    this.#backoff = new Backoff({
+      firstMs: INITIAL_BACKOFF_MS,
+      maxMs: options.maxReconnectMs ?? DEFAULT_MAX_RECONNECT_MS,
+      factor: BACKOFF_MULTIPLIER,
+      jitter: (delayMs) => delayMs * (1 - BACKOFF_JITTER + 2 * BACKOFF_JITTER * this.env.random.float()),
+    });
   }
 
   get isReady(): boolean {
@@ -240,7 +246,7 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
     this.#clearAttempt();
     this.#state = 'ready';
     this.#current = connection;
-    this.#backoffMs = INITIAL_BACKOFF_MS;
+    this.#backoff.reset();
     this.#drainQueue();
     this.onResponsive(connection);
   }
@@ -288,10 +294,7 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
       return;
     }
     this.#state = 'waiting';
-    const maxMs = this.#options.maxReconnectMs ?? DEFAULT_MAX_RECONNECT_MS;
-    const jitter = 1 - BACKOFF_JITTER + 2 * BACKOFF_JITTER * this.env.random.float();
-    this.#backoffTimer = this.env.timers.after(Math.min(this.#backoffMs, maxMs) * jitter, () => this.#onBackoffElapsed());
-    this.#backoffMs = Math.min(this.#backoffMs * BACKOFF_MULTIPLIER, maxMs);
+    this.#backoffTimer = this.env.timers.after(this.#backoff.nextMs(), () => this.#onBackoffElapsed());
     const queue = this.#queue;
     this.#queue = queue.filter((call) => call.waitForReady && !call.isDone);
     for (const call of queue) if (!call.waitForReady) call.abort(this.#unavailable());

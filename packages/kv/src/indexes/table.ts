@@ -1,5 +1,5 @@
 // The namespace of an indexed space. It adds this process's definition, and the stored one as it was last seen.
-import { concatBytes, equalBytes, equalRanges, fromUtf8, quote, utf8 } from '@distrokv/base';
+import { Backoff, concatBytes, equalBytes, equalRanges, fromUtf8, quote, utf8 } from '@distrokv/base';
 import { MAX_INDEXED_PREFIX, isGuardable } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { singleKeyRange } from '../key-range.ts';
@@ -190,13 +190,14 @@ export class Table<V, K> extends Namespace<V, K> {
 
   /** Reads a definition to write under. If an unfinished migration is in the way, it waits for that or undoes it. */
   async loadWritable(call: Call): Promise<View<V>> {
-    for (let pollMs = FIRST_POLL_MS; ; pollMs = Math.min(MAX_POLL_MS, 2 * pollMs)) {
+    const polls = new Backoff({ firstMs: FIRST_POLL_MS, maxMs: MAX_POLL_MS });
+    for (;;) {
       const view = await this.load(call);
       const { state } = view;
       if (view.isWritable || state?.previous === undefined) return this.checkWritable(view);
       if (canWrite(this, withoutRetiring(state))) await this.store(view, withoutRetiring(state), call);
       else if (!canWrite(this, undone(state))) return this.checkWritable(view);
-      else if (await this.migrators.isAnyAlive(call)) await this.#pause(view, pollMs, call);
+      else if (await this.migrators.isAnyAlive(call)) await this.#pause(view, polls.nextMs(), call);
       else if (await this.store(view, undone(state), call, [this.migrators.noneAlive]))
         warn(this.session.env, {
           code: 'migration-undone',

@@ -2,7 +2,7 @@
 //
 // It keeps the mod revision of every key, but no values. If the watch cannot resume because the history was compacted, it lists the
 // keys again and reports the differences, as a live map does. Unlike a live map, it reports every event that the watch delivers.
-import { Backoff } from '@distrokv/client';
+import { retryBackoff } from '@distrokv/client';
 import { KvError, isPassing } from '../errors.ts';
 import type { Change, Space, Watch } from '../space.ts';
 import { SKIPPED, decodeOrSkip, pages } from './listing.ts';
@@ -36,7 +36,7 @@ export async function followKeys<V>(space: Space<V>, onChange: OnChange): Promis
     return space.watch({ from: revision + 1, signal });
   };
   const follow = async (): Promise<void> => {
-    const backoff = new Backoff(ns.session.env.random, MAX_BACKOFF_MS);
+    const backoff = retryBackoff(ns.session.env.random, MAX_BACKOFF_MS);
     while (!signal.aborted) {
       try {
         for await (const change of watch ?? (await catchUp())) {

@@ -3,7 +3,7 @@
 // It uses the list-then-watch pattern: read the range at one revision, then apply the events after that revision. If
 // the watch cannot resume, because the history was compacted or the store was replaced, the map lists the range
 // again and reports the differences as changes.
-import { Backoff, interruptible } from '@distrokv/client';
+import { interruptible, retryBackoff } from '@distrokv/client';
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import { KvError } from '../errors.ts';
 import { CancelScope } from '../cancel-scope.ts';
@@ -125,7 +125,7 @@ class LiveMap<V, K> implements Live<K, V> {
   async follow(): Promise<void> {
     const { session } = this.#ns;
     const { signal } = this.#lifetime;
-    const backoff = new Backoff(session.env.random, MAX_BACKOFF_MS);
+    const backoff = retryBackoff(session.env.random, MAX_BACKOFF_MS);
     for (;;) {
       try {
         for await (const response of this.#watch()) {

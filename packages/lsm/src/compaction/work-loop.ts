@@ -1,6 +1,6 @@
 // A loop that runs background work one step at a time. Once woken, it runs until nothing is due. It retries transient
 // failures, such as a full disk, with exponential backoff. Any other failure is fatal to the engine.
-import { messageOf } from '@distrokv/base';
+import { Backoff, messageOf } from '@distrokv/base';
 import { type Env, type FsError, type Logger, interruptibleSleep } from '@distrokv/env';
 import { isTransient } from '@distrokv/log-file';
 import type { LsmError } from '../errors.ts';
@@ -27,7 +27,7 @@ export class WorkLoop {
   readonly #options: WorkLoopOptions;
   #running: Promise<void> | undefined;
   #woken = false;
-  #failures = 0;
+  readonly #backoff = new Backoff({ firstMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS });
   #cancelBackoff: (() => void) | undefined;
 
   constructor(options: WorkLoopOptions) {
@@ -36,7 +36,7 @@ export class WorkLoop {
 
   /** Whether the last step failed and has not yet been retried successfully. */
   get isBackingOff(): boolean {
-    return this.#failures > 0;
+    return this.#backoff.failures > 0;
   }
 
   /** Starts the loop, or makes a running loop check for work once more. */
@@ -71,8 +71,8 @@ export class WorkLoop {
     while (this.#woken && health.isWritable) {
       this.#woken = false;
       try {
-        while (health.isWritable && (await step())) this.#failures = 0;
-        this.#failures = 0;
+        while (health.isWritable && (await step())) this.#backoff.reset();
+        this.#backoff.reset();
       } catch (error) {
         await this.#handleFailure(error);
       }
@@ -89,9 +89,8 @@ export class WorkLoop {
       return;
     }
     if (!needsMuchSpace || error.code !== 'no-space') health.noteTransient(error);
-    const delayMs = Math.min(MAX_BACKOFF_MS, INITIAL_BACKOFF_MS * 2 ** this.#failures);
-    this.#failures++;
-    logger.warn(`${name} failed; retrying in ${delayMs} ms`, { error: messageOf(error), attempt: this.#failures });
+    const delayMs = this.#backoff.nextMs();
+    logger.warn(`${name} failed; retrying in ${delayMs} ms`, { error: messageOf(error), attempt: this.#backoff.failures });
     this.#woken = true;
     this.#options.onBackoff?.(error);
     await interruptibleSleep(env.timers, delayMs, (interrupt) => (this.#cancelBackoff = interrupt));

@@ -17,7 +17,7 @@
 //
 // This class also handles the results of the peer handshake (`consensus/peers/handshake.ts`), which detects a member that returns
 // with a stale data directory or with the data of another cluster.
-import { type ClusterId, type MemberId, Throttle, hexId, messageOf } from '@distrokv/base';
+import { Backoff, type ClusterId, type MemberId, Throttle, hexId, messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import type { Store } from '@distrokv/mvcc';
@@ -238,7 +238,8 @@ export class BootstrapCheck {
   async #isNew(others: readonly PeerAddress[], findObstacle: () => Promise<BackupObstacle | undefined>): Promise<boolean> {
     const { env } = this.#options;
     let obstacle: BackupObstacle | undefined;
-    for (let backoffMs = INITIAL_BACKOFF_MS; !this.#stopped; backoffMs = Math.min(2 * backoffMs, MAX_BACKOFF_MS)) {
+    const backoff = new Backoff({ firstMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS });
+    while (!this.#stopped) {
       let results = await Promise.all(others.map((other) => this.#query(other)));
       let decision = this.#decide(results);
       if (decision === true && !results.some(({ standing }) => standing === 'new')) {
@@ -249,6 +250,7 @@ export class BootstrapCheck {
           [decision, results] = [undefined, [{ address: 'the backup target', standing: undefined, reason: obstacle.error.message }]];
       }
       if (decision !== undefined) return decision;
+      const backoffMs = backoff.nextMs();
       if (backoffMs === MAX_BACKOFF_MS) this.#logWaiting(results);
       await env.timers.sleep(backoffMs);
     }

@@ -1,7 +1,7 @@
 // An outgoing stream to one peer. The link dials its targets in rotation until the expected member completes the
 // handshake, and reconnects with exponential backoff when the stream breaks. `outbound.ts` decides which of a peer's
 // links carries the messages.
-import { hexId, messageOf } from '@distrokv/base';
+import { Backoff, hexId, messageOf } from '@distrokv/base';
 import { type ClientTls, type Env, type Logger, NetError, type Timer, interruptibleSleep } from '@distrokv/env';
 import { GrpcError, type Channel, type ClientStream } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
@@ -61,7 +61,7 @@ export class PeerLink {
   #channel: Channel | undefined;
   #replaced: { readonly channel: Channel; readonly timer: Timer } | undefined;
   #closed = false;
-  #backoffMs = INITIAL_BACKOFF_MS;
+  readonly #backoff = new Backoff({ firstMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS });
   /** Ends the current backoff early. */
   #endBackoff: () => void = () => {};
   /** The last failure that was logged for each target, to suppress repetitions. */
@@ -121,7 +121,7 @@ export class PeerLink {
 
   /** Retries at once, and then as often as a new link does. */
   resetBackoff(): void {
-    this.#backoffMs = INITIAL_BACKOFF_MS;
+    this.#backoff.reset();
     this.#endBackoff();
   }
 
@@ -154,10 +154,9 @@ export class PeerLink {
       const target = this.targets[next % this.targets.length];
       const startMs = clock.monotonicMs();
       if (target !== undefined && (await this.#connectTo(target)))
-        this.#backoffMs = clock.monotonicMs() - startMs > MAX_BACKOFF_MS ? PROBE_BACKOFF_MS : INITIAL_BACKOFF_MS;
+        this.#backoff.reset(clock.monotonicMs() - startMs > MAX_BACKOFF_MS ? PROBE_BACKOFF_MS : INITIAL_BACKOFF_MS);
       else next++;
-      const waitMs = this.#backoffMs;
-      this.#backoffMs = Math.min(2 * waitMs, MAX_BACKOFF_MS);
+      const waitMs = this.#backoff.nextMs();
       if (!this.#closed) await interruptibleSleep(this.#options.env.timers, waitMs, (interrupt) => (this.#endBackoff = interrupt));
     }
     this.#closeReplaced();
