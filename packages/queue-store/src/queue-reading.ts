@@ -1,5 +1,5 @@
 // How the queue's recipes read ranges of keys, through the SDK's client or the dashboard's.
-import { EMPTY, successor } from '@distrokv/base';
+import { EMPTY, rangePast, readPages } from '@distrokv/base';
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import { type KeyRange, type QueueKeys, groupInKey } from './queue-keys.ts';
 
@@ -46,12 +46,11 @@ export async function* rangePages(
   whole: KeyRange,
   { mostKeys = PAGE_KEYS, firstKeys = PAGE_KEYS, keysOnly = true, isDescending = false, ...hints }: PageSizes = {},
 ): AsyncGenerator<readonly QueuePair[], void, undefined> {
-  for (let [range, limit] = [whole, Math.min(firstKeys, mostKeys)]; ; limit = Math.min(4 * limit, mostKeys)) {
-    const { kvs, more } = await read(range, { keysOnly, limit, ...hints, ...(isDescending && { sort: DESCENDING }) });
+  let limit = Math.min(firstKeys, mostKeys);
+  const readPage = (range: KeyRange): ReturnType<QueueReader> => read(range, { keysOnly, limit, ...hints, ...(isDescending && { sort: DESCENDING }) });
+  for await (const { kvs } of readPages(whole, readPage, (range, last) => rangePast(range, last, isDescending))) {
     yield kvs;
-    const last = kvs.at(-1);
-    if (!more || last === undefined) return;
-    range = isDescending ? { ...range, rangeEnd: last.key } : { ...range, key: successor(last.key) };
+    limit = Math.min(4 * limit, mostKeys);
   }
 }
 

@@ -1,5 +1,6 @@
 // `Space.folders`: lists the next level of the key hierarchy without reading the contents of each folder.
-import { equalBytes, fromUtf8Strict, prefixEnd, quote } from '@distrokv/base';
+import { equalBytes, fromUtf8Strict, prefixEnd, quote, readPages } from '@distrokv/base';
+import type { etcdserverpb } from '@distrokv/proto';
 import type { BrowseOptions, browse } from '@distrokv/client';
 import { isTuple } from '../codecs/tuple.ts';
 import { KvError, orRolledBack } from '../errors.ts';
@@ -36,16 +37,16 @@ async function* findFolders<V, K>(ns: Namespace<V, K>, options: Call): AsyncGene
 /** The fallback for servers without the Browse service. It uses only range reads. */
 async function* skipScan<V, K>(ns: Namespace<V, K>, options: Call): AsyncGenerator<Uint8Array, void, undefined> {
   const { session, prefix } = ns;
-  let range = ns.range({}) as Range;
   let revision = 0;
   let folder: Uint8Array | undefined;
-  for (;;) {
-    const request = { rangeEnd: range.rangeEnd, limit: SCAN_PAGE_KEYS, keysOnly: true, revision };
-    const { kvs, more, header } = await session
-      .readInBulk(options, (signal) => session.client.get(range.key, { ...request, ...signal }))
+  const read = ({ key, rangeEnd }: Range): Promise<etcdserverpb.RangeResponse> =>
+    session
+      .readInBulk(options, (signal) => session.client.get(key, { rangeEnd, limit: SCAN_PAGE_KEYS, keysOnly: true, revision, ...signal }))
       .catch((error: unknown) => {
         throw orRolledBack(error);
       });
+  const pastFolder = ({ rangeEnd }: Range, last: Uint8Array): Range => ({ key: (folder && prefixEnd(folder)) ?? successor(last), rangeEnd });
+  for await (const { kvs, header } of readPages(ns.range({}) as Range, read, pastFolder)) {
     if (revision === 0) revision = header?.revision ?? 0;
     for (const { key } of kvs) {
       if (folder !== undefined && startsWith(key, folder)) continue;
@@ -53,9 +54,6 @@ async function* skipScan<V, K>(ns: Namespace<V, K>, options: Call): AsyncGenerat
       folder = slash < 0 ? undefined : key.subarray(0, slash + 1);
       if (folder !== undefined) yield folder;
     }
-    const last = kvs.at(-1);
-    if (!more || last === undefined) return;
-    range = { key: (folder && prefixEnd(folder)) ?? successor(last.key), rangeEnd: range.rangeEnd };
   }
 }
 

@@ -1,4 +1,5 @@
 // Paginated range reads. All pages are read at the revision of the first, so a listing is a consistent snapshot.
+import { rangePast, readPages } from '@distrokv/base';
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import { KvError, orRolledBack } from '../errors.ts';
 import { type Range, narrow, successor } from '../key-range.ts';
@@ -290,10 +291,6 @@ async function* scanRows(
   yield* scanRange(session, rangePast(range, last.key, reverse), { ...options, limit: limit - pairs.length }, style);
 }
 
-function rangePast({ key, rangeEnd }: Range, last: Uint8Array, reverse: boolean): Range {
-  return reverse ? { key, rangeEnd: last } : { key: successor(last), rangeEnd };
-}
-
 export async function* scanRange(
   session: Session,
   whole: Range | undefined,
@@ -302,30 +299,27 @@ export async function* scanRange(
 ): AsyncGenerator<Chunk, void, undefined> {
   const { reverse = false, at } = options;
   let revision = at === undefined ? continuesAt : checkRevision(at);
-  let range = whole;
   let remaining = limitOf(options);
   let pageSize = firstKeys;
-  while (range !== undefined && remaining > 0) {
-    const { key, rangeEnd } = range;
-    const sort = reverse ? { sort: { by: 'key', descending: true } as const } : {};
-    const request = { rangeEnd, limit: Math.min(pageSize, remaining), revision, keysOnly, skipCount: true, ...sort };
-    let page: etcdserverpb.RangeResponse;
+  if (whole === undefined || remaining === 0) return;
+  const sort = reverse ? { sort: { by: 'key', descending: true } as const } : {};
+  const read = async (range: Range): Promise<etcdserverpb.RangeResponse> => {
+    const request = { rangeEnd: range.rangeEnd, limit: Math.min(pageSize, remaining), revision, keysOnly, skipCount: true, ...sort };
     try {
-      page = await session.readInBulk(options, (signal) => session.client.get(key, { ...request, ...signal }));
+      return await session.readInBulk(options, (signal) => session.client.get(range.key, { ...request, ...signal }));
     } catch (error) {
       if (!(error instanceof KvError && error.code === 'no-answer' && request.limit > FALLBACK_PAGE_KEYS))
         throw at === undefined ? orRolledBack(error) : error;
       pageSize = FALLBACK_PAGE_KEYS;
-      continue;
+      return read(range);
     }
-    const { kvs, more, header, count: counted } = page;
+  };
+  for await (const { kvs, more, header, count: counted } of readPages(whole, read, (range, last) => rangePast(range, last, reverse))) {
     if (revision === 0) revision = header?.revision ?? 0;
     yield { pairs: kvs, revision, more, counted };
     if (isLatest) revision = 0;
     remaining -= kvs.length;
-    const last = kvs.at(-1);
-    if (!more || last === undefined) return;
-    range = rangePast(range, last.key, reverse);
+    if (remaining <= 0 || !more) return;
     pageSize = Math.min(mostKeys, nextPageSize(kvs));
   }
 }

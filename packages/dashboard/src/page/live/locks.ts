@@ -77,7 +77,7 @@ export class LockIndex {
     }
   }
 
-  /** Scans the next page, and returns all known locks. */
+  /** Scans the next page, and returns all known locks. Unlike `readPages` of `base`, the scan starts over at the end of its range. */
   async scan(read: PageReader): Promise<readonly Lock[]> {
     const start = this.#next;
     const changes = (this.#changes = new Map<string, LockKey | undefined>());

@@ -2,7 +2,8 @@
 //
 // A server counts all keys of a range, whatever its limit, so pages that each extend to the end of the range would cost it
 // the square of the keys. Where many keys are left, the next page therefore ends with the prefix that the last page's keys
-// share. Once that prefix is exhausted, the scan continues in the prefix that is one byte shorter.
+// share. Once that prefix is exhausted, the scan continues in the prefix that is one byte shorter. So, unlike in
+// `readPages` of `base`, a page without `more` need not be the last.
 import { commonPrefix, concatBytes, equalBytes, prefixEnd } from '@distrokv/base';
 import type { etcdserverpb as pb, mvccpb } from '@distrokv/client';
 
