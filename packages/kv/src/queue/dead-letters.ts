@@ -21,13 +21,6 @@ import { type Plan, planOf } from './requests.ts';
 /** How many dead jobs are read, and then deleted, at once. */
 export const DELETION_BATCH_JOBS = 20;
 
-const spacesWithSteps = new WeakSet<object>();
-
-/** Throws a TypeError if deleting one key of this space would leave the rest of its job behind. */
-export function checkPlainDeletion(ns: object): void {
-  if (spacesWithSteps.has(ns)) throw new TypeError('delete: that would leave the steps of the dead job behind; call tx.cancel(queue, id)');
-}
-
 /** `root` is the root space of the session's store. */
 export function deadLetters<T>(session: Session, root: Space<string>, keys: QueueKeys, values: Codec<T>): Space<T> {
   if (keys.hasSteps) return deadLettersWithSteps(session, root, keys, values);
@@ -75,7 +68,7 @@ function withoutHiddenJobs<T>(session: Session, keys: QueueKeys, dead: Space<T>)
 function deadLettersWithSteps<T>(session: Session, root: Space<string>, keys: QueueKeys, values: Codec<T>): Space<T> {
   const dead = root.space(`${keys.name}/dead-steps/`, values);
   const jobs = namespaceOf(dead);
-  spacesWithSteps.add(jobs);
+  jobs.deletionRefusal = 'that would leave the steps of the dead job behind; call tx.cancel(queue, id)';
   dead.delete = (id, options = {}) =>
     session.accept(async () => removeWithSteps(session, keys, id, conditionsOfDelete(jobs.encodeKey(id), options), options));
   dead.clear = (bounds, options = {}) => session.accept(() => clearWithSteps(jobs, keys, bounds, options));

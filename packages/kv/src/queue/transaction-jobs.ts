@@ -9,21 +9,20 @@ import { remove } from '../coordination/txn-builders.ts';
 import { mapKeyOf } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
+import type { Queue } from '../space.ts';
 import { unchanged } from '../spaces/commit.ts';
-import { type PlannedJob, asOneOperation, deadError, deadKeysOf, findDead, mergeSends, planSend } from './enqueue.ts';
+import type { CommitPart, JoinedAttempt, Participant } from '../spaces/participant.ts';
+import { asOneOperation, deadError, deadKeysOf, findDead, mergeSends, planSend } from './enqueue.ts';
 import { findJobAt } from './find-job.ts';
 import { type Decision, absenceOf, newMessage, planMessage } from './messages.ts';
 import type { OwnJob } from './queue-config.ts';
-import { partsOf } from './queue.ts';
+import { newJobFor, partsOf } from './queue.ts';
 import { type Plan, planOf } from './requests.ts';
 import { type NewJob, putJob, removeLeftovers } from './send.ts';
-import type { MessageOptions } from './types.ts';
+import type { MessageOptions, SendOptions } from './types.ts';
 
 /** A transaction with more keys than this may have no room for further comparisons. */
 const SMALL_TRANSACTION_KEYS = 16;
-
-/** Reads at the revision of the transaction, which is undefined until its first read. */
-type ReadAt = <A extends { readonly revision: number }>(read: (at: number | undefined) => Promise<A>) => Promise<A>;
 
 interface Calls {
   readonly indexKey: Uint8Array;
@@ -33,41 +32,54 @@ interface Calls {
   messages?: Map<string, Promise<Decision>>;
 }
 
-export class TransactionJobs {
+export class TransactionJobs implements Participant {
+  readonly #attempt: JoinedAttempt;
   readonly #session: Session;
   readonly #options: Call;
-  readonly #read: ReadAt;
   readonly #own: OwnJob | undefined;
   /** By index key. */
   readonly #jobs = new Map<string, Calls>();
   /** The sends that are a plain put, which the transaction buffers itself. */
   readonly #puts: NewJob[] = [];
+  #hasCalls = false;
 
-  constructor(session: Session, options: Call, read: ReadAt, own: OwnJob | undefined) {
-    this.#session = session;
-    this.#options = options;
-    this.#read = read;
+  constructor(attempt: JoinedAttempt, own?: OwnJob) {
+    this.#attempt = attempt;
+    this.#session = attempt.session;
+    this.#options = attempt.options;
     this.#own = own;
   }
 
-  get indexKeys(): Uint8Array[] {
+  get isActive(): boolean {
+    return this.#hasCalls || this.#own?.plan !== undefined;
+  }
+
+  get keys(): Uint8Array[] {
     return Array.from(this.#jobs.values(), ({ indexKey }) => indexKey);
   }
 
-  send(job: NewJob): void {
-    if (job.unlessDuplicate === undefined) return void this.#puts.push(job);
+  send<T, R>(queue: Queue<T, R>, value: NoInfer<T>, options?: SendOptions): string {
+    const job = newJobFor(this.#session, queue, value, options);
+    this.#countCall();
+    if (job.unlessDuplicate === undefined) {
+      this.#puts.push(job);
+      this.#attempt.write({ key: job.key, value: job.value });
+      return job.id;
+    }
     this.#checkNotOwn('send', job.unlessDuplicate.indexKey, job.id);
     const calls = this.#callsOn(job.unlessDuplicate.indexKey);
     if (calls.messages !== undefined) throw secondCall('send', calls);
     calls.send = calls.send === undefined ? job : mergeSends(calls.send, job);
+    return job.id;
   }
 
   cancel(queue: object, id: string): Promise<boolean> {
+    this.#countCall();
     const { keys } = partsOf('cancel', this.#session, queue).config;
     this.#checkNotOwn('cancel', keys.of('job', id), id);
     const calls = this.#callsOnStored('cancel', keys.of('job', id), id);
     if (calls.messages !== undefined) throw secondCall('cancel', calls);
-    calls.cancel = this.#read(async (at = 0): Promise<Decision> => {
+    calls.cancel = this.#attempt.read(async (at = 0): Promise<Decision> => {
       const stored = await findJobAt(this.#session, keys, id, at, this.#options);
       const removal = removalOf(keys, stored);
       const result = removal !== undefined && removal.expected !== stored.job;
@@ -77,17 +89,17 @@ export class TransactionJobs {
   }
 
   notify(queue: object, id: string, name: string, value: unknown, options: MessageOptions = {}): Promise<boolean> {
+    this.#countCall();
     const { config } = partsOf('notify', this.#session, queue);
     if (!config.keys.hasSteps) throw new TypeError('notify: the queue needs the option steps: true');
     const message = newMessage(config, id, name, value, checkOptions('notify', options, { messageId: true }));
     const calls = this.#callsOnStored('notify', config.keys.of('job', id), id);
     if (calls.messages?.has(name) === true) throw secondCall('notify', calls);
-    const decision = this.#read((at = 0) => planMessage(config, message, at, this.#options));
+    const decision = this.#attempt.read((at = 0) => planMessage(config, message, at, this.#options));
     (calls.messages ??= new Map()).set(name, decision);
     return resultOf(decision);
   }
 
-  /** Waits for the calls that the function has not awaited, and rejects if any call has. */
   async finish(): Promise<void> {
     for (const { cancel, messages = [] } of this.#jobs.values()) {
       await cancel;
@@ -95,11 +107,18 @@ export class TransactionJobs {
     }
   }
 
-  /**
-   * The function never sees the duplicates that this reads, so they need not come from its snapshot. `otherKeys` counts what else
-   * the transaction reads and writes.
-   */
-  async plan(otherKeys: number, isRetry: boolean): Promise<PlannedJob[]> {
+  async plan(otherKeys: number, isRetry: boolean): Promise<CommitPart[]> {
+    const parts = this.#hasCalls ? await this.#planCalls(otherKeys, isRetry) : [];
+    return this.#own?.plan === undefined ? parts : [asOneOperation(this.#own.plan()), ...parts];
+  }
+
+  #countCall(): void {
+    this.#attempt.countCall();
+    this.#hasCalls = true;
+  }
+
+  /** The function never sees the duplicates that this reads, so they need not come from its snapshot. */
+  async #planCalls(otherKeys: number, isRetry: boolean): Promise<CommitPart[]> {
     const all = [...this.#jobs.values()];
     const ignoring = all.flatMap(({ send, cancel }) => (send?.isNamed && send.onDuplicate === 'ignore' && !cancel ? [send] : []));
     // A small transaction saves the read: it requires that no dead job has such an ID, and finds out why if it has to run again.
@@ -117,7 +136,7 @@ export class TransactionJobs {
     return [{ ...first, conditions: [...first.conditions, ...ignoring.flatMap(deadKeysOf).map((key) => unchanged(key, 0))] }, ...rest];
   }
 
-  async #planOne({ send, cancel, messages = new Map<string, Promise<Decision>>() }: Calls): Promise<PlannedJob[]> {
+  async #planOne({ send, cancel, messages = new Map<string, Promise<Decision>>() }: Calls): Promise<CommitPart[]> {
     const removal = await cancel;
     // A kept result is nothing to cancel, but must not make the send an ignored duplicate.
     if (send !== undefined && removal !== undefined && (removal.changes.length > 0 || send.onDuplicate === 'ignore'))

@@ -1,7 +1,8 @@
-// Assembles a `Space` from the operations in this directory.
+// Assembles a `Space` from the operations of the folders below.
 import { concatBytes, utf8 } from '@distrokv/base';
 import { type Codec, USE_STRICT, isSchema } from '../codecs/codec.ts';
 import { text } from '../codecs/text.ts';
+import { TransactionJobs } from '../queue/transaction-jobs.ts';
 import type { Session } from '../session.ts';
 import type { Prefix, Space } from '../space.ts';
 import { folders } from './folders.ts';
@@ -36,7 +37,7 @@ export function createSpace<V, K>(ns: Namespace<V, K>): Space<V, K> {
     search: (text, options = {}) => search(ns, text, options),
     watch: (options = {}) => watch(ns, options),
     live: (options = {}) => live(ns, options),
-    transaction: (run, options = {}) => session.acceptWork(() => transaction(ns, run, options)),
+    transaction: (run, options = {}) => session.acceptWork(() => transaction(ns, run, options, (attempt) => new TransactionJobs(attempt))),
     space: (prefix, values, keyCodec) => createSpace(childNamespace(ns, prefix, values, keyCodec)),
   };
   return registerSpace(space, ns);
