@@ -6,8 +6,10 @@ import { SchemaError, json } from '@distrokv/kv';
 import { ObjectId } from 'bson';
 import dayjs from 'dayjs';
 import { Decimal } from 'decimal.js';
-import { Temporal } from 'temporal-polyfill';
+import type { Temporal as Types } from 'temporal-polyfill';
 import { z } from 'zod';
+
+const Temporal = Reflect.get(globalThis, 'Temporal') as typeof Types;
 
 const codecWith = (field: z.ZodType) => json(z.object({ id: z.string().default(() => randomUUID()), field }) as z.ZodType);
 

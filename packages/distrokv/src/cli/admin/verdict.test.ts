@@ -11,8 +11,8 @@ import { type ClusterStatus, PROBLEM_TABLE, type ProblemKind, describeBrokenLink
 import type { Method } from '@distrokv/proto';
 import type { ServerConfig } from '@distrokv/server';
 import { type Machine, World, hostConfig } from '@distrokv/sim/world';
-import picocolors from 'picocolors';
 import { parse } from 'yaml';
+import { createColors } from '../output/colors.ts';
 import { renderScreen } from '../top/screen.ts';
 import { upgradeOrder } from './upgrade.ts';
 import { slowTest } from '../../test-support/tier.ts';
@@ -98,7 +98,7 @@ class Cluster {
     const pulses = /\{"kind":"pulse".*\n[^]*?(\{"kind":"pulse".*)\n/;
     const status = JSON.parse(pulses.exec(await this.get(machine, '/dashboard/stream', pulses))?.[1] ?? '') as ClusterStatus;
     const history = { kind: 'past', from: machine.name, samples: [], leaders: [] } as const;
-    const lines = renderScreen({ history, status, samples: [] }, picocolors.createColors(false));
+    const lines = renderScreen({ history, status, samples: [] }, createColors(false));
     return lines.slice(0, lines.indexOf('')).join('\n');
   }
 

@@ -2,9 +2,9 @@
 // keeps the output of the original client, including its check marks and colors.
 import { fromUtf8 } from '@distrokv/base';
 import { ClientError, createKvServiceClient, type KvServiceClient } from '@distrokv/client';
-import picocolors from 'picocolors';
 import { CommandError, usage } from '../errors.ts';
 import { type Host, usesColor } from '../host.ts';
+import { createColors } from '../output/colors.ts';
 import { formatErrorWithRemedy } from './error-advice.ts';
 import { STYLED, forTerminal } from '../output/terminal.ts';
 
@@ -35,7 +35,7 @@ export async function runLegacyClient(host: Host, flags: LegacyClientFlags): Pro
 }
 
 async function perform(client: KvServiceClient, operation: Operation, key: string, value: string, useColor: boolean): Promise<string> {
-  const colors = picocolors.createColors(useColor);
+  const colors = createColors(useColor);
   const checkMark = colors.green('✓');
   const shown = useColor ? forTerminal(key) : key;
   switch (operation) {

@@ -1,7 +1,7 @@
 // Prints the lines of `distrokv cluster` and of its members, each behind the name of its source.
 import { stripVTControlCharacters } from 'node:util';
-import picocolors from 'picocolors';
 import { type Host, usesColor } from '../host.ts';
+import { type Colors, createColors } from '../output/colors.ts';
 import { STYLED } from '../output/terminal.ts';
 
 const colors = ['cyan', 'yellow', 'magenta', 'green', 'blue'] as const;
@@ -10,7 +10,7 @@ const RECORD = /^\[[\d:.]+\] (?<level>[A-Z]+): (?<text>.*)/;
 
 export class Printer {
   readonly #host: Host;
-  readonly #paint: ReturnType<typeof picocolors.createColors>;
+  readonly #paint: Colors;
   readonly #hiddenLevels: Set<string>;
   /** Members start a moment apart, so the first ones fail to reach the others. A quiet printer hides that. */
   #hidesUnreachedPeers: boolean;
@@ -18,7 +18,7 @@ export class Printer {
   /** A quiet printer shows only the warnings, errors and leader changes of the members. */
   constructor(host: Host, isQuiet: boolean) {
     this.#host = host;
-    this.#paint = picocolors.createColors(usesColor(host.stdout, host.env));
+    this.#paint = createColors(usesColor(host.stdout, host.env));
     this.#hiddenLevels = new Set(isQuiet ? ['INFO'] : []);
     this.#hidesUnreachedPeers = isQuiet;
   }

@@ -10,6 +10,10 @@ test('external memory accounting is enabled only on V8 versions known to support
   assert.deepEqual(['11.3.244.8-node.38', '12.4.254.21', '14.10.1.1', '15.0.1', ''].map(counts), [false, false, false, false, false]);
 });
 
+test("this Node's V8 is one of them, so that the move to another Node does not lose the flags unnoticed", () => {
+  assert.ok(gcFlags(process.versions.v8).includes('--external-memory-accounted-in-global-limit'));
+});
+
 test('this V8 knows every flag that it is given', () => {
   const script = `for (const flag of ${JSON.stringify(gcFlags(process.versions.v8))}) require('node:v8').setFlagsFromString(flag)`;
   assert.equal(spawnSync(process.execPath, ['-e', script], { encoding: 'utf8' }).stderr, '');

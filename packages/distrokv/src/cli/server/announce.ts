@@ -3,9 +3,9 @@
 import { hexId } from '@distrokv/base';
 import type { Logger } from '@distrokv/env';
 import { type RunningServer, type ServerConfig, urlOf } from '@distrokv/server';
-import picocolors from 'picocolors';
 import type { Output } from '../host.ts';
 import { etcdApiVersion, version } from '../../version.ts';
+import { createColors } from '../output/colors.ts';
 import { STYLED } from '../output/terminal.ts';
 
 /** The message that signals readiness. It is the same as etcd's, and scripts wait for it. */
@@ -17,7 +17,7 @@ export interface Announcer {
 }
 
 export function bannerAnnouncer(output: Output, color: boolean): Announcer {
-  const paint = picocolors.createColors(color);
+  const paint = createColors(color);
   const row = (label: string, value: string): string => `  ${paint.dim(label.padEnd(9))} ${value}\n`;
   return {
     started(config, running) {

@@ -3,13 +3,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, type usage } from '@distrokv/client';
 import type { StatusHistory, Sample } from '@distrokv/pictures';
-import picocolors from 'picocolors';
-import type { Colors } from 'picocolors/types.js';
 import { formatErrorWithRemedy } from '../client/error-advice.ts';
 import { type Connection, type Globals, readConnection, withClient } from '../client/globals.ts';
 import { stopSignal } from '../client/stop-signal.ts';
 import { CommandError } from '../errors.ts';
 import { type Host, usesColor } from '../host.ts';
+import { type Colors, createColors } from '../output/colors.ts';
 import type { Format } from '../output/formatter.ts';
 import { type LevelFlags, explainUnsupported, parseLevel } from '../usage/level.ts';
 import { type ClusterView, renderScreen } from './screen.ts';
@@ -42,7 +41,7 @@ export async function runTop(host: Host, globals: Globals, prefixText: string, f
   const { prefix, ...level } = parseLevel(prefixText, flags, { fallback: 10, max: 100 });
   const signal = stopSignal(host);
   const connection = await readConnection(globals);
-  const colors = picocolors.createColors(usesColor(host.stdout, host.env));
+  const colors = createColors(usesColor(host.stdout, host.env));
   await withClient(globals, 'simple', async (client, format) => {
     const options = { ...level, byConnection: flags.byConnection ?? false, signal };
     const fetchTraffic = (): Promise<usage.TrafficResponse> =>

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberStatus } from '@distrokv/pictures';
-import picocolors from 'picocolors';
+import { createColors } from '../output/colors.ts';
 import { type ClusterView, renderScreen } from './screen.ts';
 
 function member(name: string, role: MemberStatus['role'], lag: number, overrides: Partial<MemberStatus> = {}): MemberStatus {
@@ -39,7 +39,7 @@ function sampleView(): ClusterView {
   return { history, samples, status: { kind: 'pulse', atMs: 0, term: 1, members } };
 }
 
-const plain = picocolors.createColors(false);
+const plain = createColors(false);
 
 test('the screen shows the same summary and rows as the dashboard', () => {
   const lines = renderScreen(sampleView(), plain);

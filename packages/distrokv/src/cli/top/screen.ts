@@ -16,7 +16,7 @@ import {
   summarizeCluster,
   measureText,
 } from '@distrokv/pictures';
-import type { Colors } from 'picocolors/types.js';
+import type { Colors } from '../output/colors.ts';
 
 export interface ClusterView {
   readonly history: StatusHistory;

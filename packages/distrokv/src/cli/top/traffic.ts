@@ -2,7 +2,7 @@
 import { utf8 } from '@distrokv/base';
 import type { usage as pb } from '@distrokv/client';
 import { formatNumber } from '@distrokv/pictures';
-import type { Colors } from 'picocolors/types.js';
+import type { Colors } from '../output/colors.ts';
 import { escapeBytes } from '../output/escape.ts';
 import { sizeText } from '../output/size.ts';
 import type { OutputRecord, RecordField } from '../output/record.ts';
