@@ -3,7 +3,7 @@
 // - A package imports its own files by relative path, and the dependencies in its package.json by name.
 // - Its tests may also import every package below it, and the development dependencies of the repository.
 // - `server` and `distrokv` import the simulator only through its light entry points, and only from certain files.
-// - Inside `lsm` and `server`, a folder imports only from lower layers.
+// - Inside `lsm`, `kv` and `server`, a folder imports only from lower layers.
 // - No file imports itself through other files.
 //
 // Type imports count for all of these. tests/repo/conventions.test.ts checks which packages may depend on which.
@@ -31,6 +31,27 @@ const layersByPackage = {
     ['compaction'],
     ['write'],
     ['tools'],
+  ],
+  '@distrokv/kv': [
+    ['arguments', 'common', 'errors'],
+    ['codecs'],
+    ['api'],
+    ['order'],
+    ['session'],
+    ['requests'],
+    ['spaces'],
+    ['coordination', 'parts', 'indexes/definition'],
+    ['indexes/entries'],
+    ['indexes/calls'],
+    ['indexes/migration'],
+    ['indexes/commands', 'transactions'],
+    ['queue/common'],
+    ['queue/calls', 'queue/groups'],
+    ['queue/inspect'],
+    ['queue/attempts'],
+    ['queue/steps'],
+    ['queue/worker'],
+    ['queue'],
   ],
   '@distrokv/server': [
     ['common'],

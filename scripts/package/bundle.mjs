@@ -43,7 +43,7 @@ const chunks = {
   dashboard: ['dashboard'],
   lsm: ['lsm/open', 'env/node/lock/lock'],
   // `distrokv/cbor` is the only entry point that needs its codec. A snapshot needs `node:crypto`, which is slow to load.
-  kv: ['kv', ...except(within('kv', ['codecs/cbor', 'save-snapshot', 'snapshot-file']))],
+  kv: ['kv', ...except(within('kv', ['codecs/cbor', 'parts/save-snapshot', 'parts/snapshot-file']))],
   server: ['server/start', 'distrokv/memory-limit'],
   embedded: ['distrokv/embedded/open-member'],
   peers: within('server', ['consensus/peers/grpc-peer-transport', 'port-probe']),

@@ -292,7 +292,7 @@ test('a space without a codec is rejected at creation, and too-large includes th
 });
 
 test('instanceof recognizes the errors of a second copy of the package, and still tells classes apart', async () => {
-  const copy = (await import(new URL('./errors.js?second-bundle', import.meta.url).href)) as { KvError: typeof KvError };
+  const copy = (await import(new URL('./errors/errors.js?second-bundle', import.meta.url).href)) as { KvError: typeof KvError };
   assert.notEqual(copy.KvError, KvError);
   class Subclass extends KvError {}
   const error: unknown = new copy.KvError('conflict', 'changed');

@@ -46,7 +46,7 @@ test('an onWarning that is not a function is rejected', async () => {
 test('the guide lists every code', () => {
   const read = (path: string): string => readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8');
   const codesIn = (source: string, pattern: RegExp): unknown[] => [...source.matchAll(pattern)].map(([, code]) => code ?? '').sort();
-  const declared = codesIn(read('packages/kv/src/warnings.ts'), /^ {2}\| '([a-z-]+)'/gm);
+  const declared = codesIn(read('packages/kv/src/errors/warnings.ts'), /^ {2}\| '([a-z-]+)'/gm);
   assert.ok(declared.length > 0);
   assert.deepEqual(codesIn(read('docs/guides/warnings.md'), /^\| `([a-z-]+)`/gm), declared);
 });

@@ -3,7 +3,7 @@
 // It differs from `strict` in that it serializes a value before it validates it, so a `toJSON` hides a secret from the schema too,
 // and in that the output may have instances, which are stored as the format writes them (decisions/0027-rules-for-values.md).
 import { equalBytes } from '@distrokv/base';
-import { SchemaError } from '../input-errors.ts';
+import { SchemaError } from '../errors/input-errors.ts';
 import { markNormalizing } from './codec.ts';
 import { type Path, nameOf } from './fields.ts';
 import { findOmitted, findUnlike } from './instances.ts';

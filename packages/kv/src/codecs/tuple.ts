@@ -1,7 +1,7 @@
 // An order-preserving codec for composite keys: encoded tuples sort by their first part, then by their second, and so
 // on.
 import { concatBytes, readTuple, writeTuple } from '@distrokv/base';
-import { notAKeyPart, temporalTypeOf } from '../temporal.ts';
+import { notAKeyPart, temporalTypeOf } from '../arguments/temporal.ts';
 import type { Codec } from './codec.ts';
 
 /** The types that a part of a {@link tuple} key can have. */

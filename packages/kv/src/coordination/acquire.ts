@@ -1,13 +1,13 @@
 // Applies the `ttl`, `wait` and `signal` options to acquiring a lock, a leadership or a semaphore slot.
 import type { HoldOptions } from '@distrokv/client';
-import { toMs } from '../duration.ts';
-import { asKvError, KvError } from '../errors.ts';
-import { type OptionNames, checkOptions } from '../options.ts';
-import type { LockOptions } from '../store.ts';
-import { SHUTDOWN_GRACE_MS, type Session } from '../session.ts';
-import { leaseSeconds } from '../ttl.ts';
+import { toMs } from '../arguments/duration.ts';
+import { asKvError, KvError } from '../errors/errors.ts';
+import { type OptionNames, checkOptions } from '../arguments/options.ts';
+import type { LockOptions } from '../api/store.ts';
+import { SHUTDOWN_GRACE_MS, type Session } from '../session/session.ts';
+import { leaseSeconds } from '../arguments/ttl.ts';
 import type { Ownership } from './lock-handle.ts';
-import { CancelScope } from '../cancel-scope.ts';
+import { CancelScope } from '../common/cancel-scope.ts';
 
 const LOCK_OPTIONS: OptionNames<LockOptions> = { ttl: true, wait: true, signal: true };
 /** The time allowed for the cluster to respond, on top of `wait`. */

@@ -5,19 +5,19 @@
 // once, in one process at a time.
 import { checkArgument, is, utf8 } from '@distrokv/base';
 import { ClientError } from '@distrokv/client';
-import { CancelScope } from '../cancel-scope.ts';
-import { toMs } from '../duration.ts';
-import { KvError, asKvError, throwAfterEffect } from '../errors.ts';
-import { checkOptions } from '../options.ts';
-import type { Call, Claim } from '../call.ts';
-import type { Store } from '../store.ts';
-import type { Session } from '../session.ts';
+import { CancelScope } from '../common/cancel-scope.ts';
+import { toMs } from '../arguments/duration.ts';
+import { KvError, asKvError, throwAfterEffect } from '../errors/errors.ts';
+import { checkOptions } from '../arguments/options.ts';
+import type { Call, Claim } from '../api/call.ts';
+import type { Store } from '../api/store.ts';
+import type { Session } from '../session/session.ts';
 import { claimConditions } from '../spaces/commit.ts';
 import { commitAll } from '../spaces/writes.ts';
-import type { Expiry } from '../ttl.ts';
+import type { Expiry } from '../arguments/ttl.ts';
 import { LEAVE_TIMEOUT_MS } from './acquire.ts';
 import { lock } from './lock.ts';
-import { retryTransient } from './retry.ts';
+import { retryTransient } from '../requests/retry.ts';
 
 export async function once(
   session: Session,

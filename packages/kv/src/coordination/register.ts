@@ -1,10 +1,10 @@
 // `register`: a key that exists for as long as its process runs. `registered-key.ts` maintains it.
-import type { Call } from '../call.ts';
-import type { Duration } from '../duration.ts';
-import { type OptionNames, checkOptions } from '../options.ts';
-import type { Space } from '../space.ts';
+import type { Call } from '../api/call.ts';
+import type { Duration } from '../arguments/duration.ts';
+import { type OptionNames, checkOptions } from '../arguments/options.ts';
+import type { Space } from '../api/space.ts';
 import { namespaceOf } from '../spaces/namespace.ts';
-import { leaseSeconds } from '../ttl.ts';
+import { leaseSeconds } from '../arguments/ttl.ts';
 import { RegisteredKey } from './registered-key.ts';
 
 /** Options for {@link register}. `signal` has no effect once the call has resolved. */

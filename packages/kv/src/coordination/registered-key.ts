@@ -9,14 +9,14 @@
 // 3. All steps run in the key's line (`KeyOrder`), so none overlaps another.
 import { equalBytes, fromUtf8, messageOf, quote } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
-import type { Call } from '../call.ts';
-import { CancelScope } from '../cancel-scope.ts';
-import { KvError, asKvError, isLeaseGone, isPassing } from '../errors.ts';
+import type { Call } from '../api/call.ts';
+import { CancelScope } from '../common/cancel-scope.ts';
+import { KvError, asKvError, isLeaseGone, isPassing } from '../errors/errors.ts';
 import type { WriteCall } from '../order/pipeline.ts';
-import type { Session } from '../session.ts';
+import type { Session } from '../session/session.ts';
 import { unchanged } from '../spaces/commit.ts';
-import { put } from './txn-builders.ts';
-import { warn } from '../warnings.ts';
+import { put } from '../requests/txn-builders.ts';
+import { warn } from '../errors/warnings.ts';
 
 const RETRY_MS = 1000;
 /** A write starts over if its lease ends or the key changes under it. */

@@ -18,9 +18,9 @@
 //   done with that key.
 import type { Client } from '@distrokv/client';
 import type { Env } from '@distrokv/env';
-import type { Call, Guard } from '../call.ts';
-import { KvError, isPassing } from '../errors.ts';
-import { type Range, isWithin, mapKeyOf } from '../key-range.ts';
+import type { Call, Guard } from '../api/call.ts';
+import { KvError, isPassing } from '../errors/errors.ts';
+import { type Range, isWithin, mapKeyOf } from '../common/key-range.ts';
 import { type Batch, type BatchedCall, type Send, pipeline } from './pipeline.ts';
 
 /** Bounds the synchronous work of one batch. */

@@ -1,7 +1,7 @@
 // The batches in the line of a key (`key-order.ts`), and the one that sends each call as a request of its own.
 import type { Pipeline } from '@distrokv/client';
-import type { Guard } from '../call.ts';
-import { KvError, isPassing } from '../errors.ts';
+import type { Guard } from '../api/call.ts';
+import { KvError, isPassing } from '../errors/errors.ts';
 
 /** One call in a batch. */
 export interface BatchedCall<I, R> {

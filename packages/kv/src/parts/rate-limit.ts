@@ -4,20 +4,20 @@
 // denied calls writes nothing. The increment alone decides whether a call is allowed. Both happen in the line of the key
 // (`order/key-order.ts`), so concurrent calls share them, and no later write can come between them.
 import { KEY_EXPIRY_LEASE } from '@distrokv/proto';
-import type { Call } from '../call.ts';
-import { isCreatedAt, remove } from '../coordination/txn-builders.ts';
-import { addToCounter } from '../counter.ts';
-import { toMs } from '../duration.ts';
-import { throwAfterEffect } from '../errors.ts';
-import { type OptionNames, checkOptions } from '../options.ts';
+import type { Call } from '../api/call.ts';
+import { isCreatedAt, remove } from '../requests/txn-builders.ts';
+import { addToCounter } from '../codecs/counter.ts';
+import { toMs } from '../arguments/duration.ts';
+import { throwAfterEffect } from '../errors/errors.ts';
+import { type OptionNames, checkOptions } from '../arguments/options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
-import type { Session } from '../session.ts';
+import type { Session } from '../session/session.ts';
 import { type Counter, commit } from '../spaces/commit.ts';
 import type { Namespace } from '../spaces/namespace.ts';
 import { readExpiry, readKey } from '../spaces/reads.ts';
 import { touchKey } from '../spaces/writes.ts';
-import { type Expiry, toExpiry } from '../ttl.ts';
-import type { RateLimit, RateLimitOptions } from './rate-limit-types.ts';
+import { type Expiry, toExpiry } from '../arguments/ttl.ts';
+import type { RateLimit, RateLimitOptions } from '../api/rate-limit.ts';
 
 interface Window {
   readonly used: number;

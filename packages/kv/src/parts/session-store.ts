@@ -1,19 +1,19 @@
 // A store for `express-session`. The application passes in that module, so this package does not depend on it.
 import { KEY_EXPIRY_LEASE, type mvccpb } from '@distrokv/proto';
-import type { Call } from '../call.ts';
+import type { Call } from '../api/call.ts';
 import { json } from '../codecs/json.ts';
 import type { Codec } from '../codecs/codec.ts';
 import { text } from '../codecs/text.ts';
-import { dateAt, unixMsOf } from '../date.ts';
-import { type Duration, toMs } from '../duration.ts';
-import { type OptionNames, checkOptions } from '../options.ts';
-import { synchronous, warnIfRejected } from '../promises.ts';
-import type { Prefix, Space } from '../space.ts';
+import { dateAt, unixMsOf } from '../arguments/date.ts';
+import { type Duration, toMs } from '../arguments/duration.ts';
+import { type OptionNames, checkOptions } from '../arguments/options.ts';
+import { synchronous, warnIfRejected } from '../common/promises.ts';
+import type { Prefix, Space } from '../api/space.ts';
 import { SKIPPED, decodeOrSkip, pages } from '../spaces/listing.ts';
 import { type Namespace, namespaceOf } from '../spaces/namespace.ts';
 import { readExpiry, readKey } from '../spaces/reads.ts';
 import { commitAll, touchKey } from '../spaces/writes.ts';
-import { type Expiry, MAX_TTL_MS, toExpiry } from '../ttl.ts';
+import { type Expiry, MAX_TTL_MS, toExpiry } from '../arguments/ttl.ts';
 
 /** Options for {@link sessionStore}. */
 export interface SessionStoreOptions {

@@ -4,22 +4,22 @@
 // refused otherwise.
 import { defined, equalBytes, fromUtf8 } from '@distrokv/base';
 import { removalOf } from '@distrokv/queue-store';
-import type { Call } from '../call.ts';
-import { remove } from '../coordination/txn-builders.ts';
-import { mapKeyOf } from '../key-range.ts';
-import { checkOptions } from '../options.ts';
-import type { Session } from '../session.ts';
-import type { Queue } from '../space.ts';
+import type { Call } from '../api/call.ts';
+import { remove } from '../requests/txn-builders.ts';
+import { mapKeyOf } from '../common/key-range.ts';
+import { checkOptions } from '../arguments/options.ts';
+import type { Session } from '../session/session.ts';
+import type { Queue } from '../api/space.ts';
 import { unchanged } from '../spaces/commit.ts';
-import type { CommitPart, JoinedAttempt, Participant } from '../spaces/participant.ts';
-import { asOneOperation, deadError, deadKeysOf, findDead, mergeSends, planSend } from './enqueue.ts';
-import { findJobAt } from './find-job.ts';
-import { type Decision, absenceOf, newMessage, planMessage } from './messages.ts';
-import type { OwnJob } from './queue-config.ts';
+import type { CommitPart, JoinedAttempt, Participant } from '../transactions/participant.ts';
+import { asOneOperation, deadError, deadKeysOf, findDead, mergeSends, planSend } from './calls/enqueue.ts';
+import { findJobAt } from './common/find-job.ts';
+import { type Decision, absenceOf, newMessage, planMessage } from './calls/messages.ts';
+import type { OwnJob } from './common/queue-config.ts';
 import { newJobFor, partsOf } from './queue.ts';
-import { type Plan, planOf } from './requests.ts';
-import { type NewJob, putJob, removeLeftovers } from './send.ts';
-import type { MessageOptions, SendOptions } from './types.ts';
+import { type Plan, planOf } from './common/requests.ts';
+import { type NewJob, putJob, removeLeftovers } from './calls/send.ts';
+import type { MessageOptions, SendOptions } from '../api/queue.ts';
 
 /** A transaction with more keys than this may have no room for further comparisons. */
 const SMALL_TRANSACTION_KEYS = 16;

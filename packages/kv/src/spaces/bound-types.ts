@@ -8,14 +8,14 @@
 // either the range has keys of another type, or the keys spell the bound's kind of value differently, as '42' does for 42. A read
 // takes no request for this once any key has been seen with the bound's types. A deletion never takes a key of another type.
 import { type TupleType, TUPLE_TYPES, concatBytes, fromUtf8, tupleTypeOf, tupleTypesIn, utf8, writeTuple } from '@distrokv/base';
-import type { Call } from '../call.ts';
+import type { Call } from '../api/call.ts';
 import type { TuplePart } from '../codecs/tuple.ts';
-import { dateAt } from '../date.ts';
-import { KvError } from '../errors.ts';
-import { type Range, ZERO, narrow, prefixRange } from '../key-range.ts';
-import type { Session } from '../session.ts';
-import type { Bounds } from '../space.ts';
-import { temporalTypeOf } from '../temporal.ts';
+import { dateAt } from '../arguments/date.ts';
+import { KvError } from '../errors/errors.ts';
+import { type Range, ZERO, narrow, prefixRange } from '../common/key-range.ts';
+import type { Session } from '../session/session.ts';
+import type { Bounds } from '../api/space.ts';
+import { temporalTypeOf } from '../arguments/temporal.ts';
 
 type Reading = Call & { readonly at?: number | undefined };
 

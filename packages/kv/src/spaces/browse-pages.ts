@@ -2,9 +2,9 @@
 import { EMPTY } from '@distrokv/base';
 import { type BrowseOptions, ClientError } from '@distrokv/client';
 import type { etcdserverpb } from '@distrokv/proto';
-import { KvError, orRolledBack } from '../errors.ts';
-import type { Session } from '../session.ts';
-import type { Call } from '../call.ts';
+import { KvError, orRolledBack } from '../errors/errors.ts';
+import type { Session } from '../session/session.ts';
+import type { Call } from '../api/call.ts';
 
 interface Page {
   readonly header: etcdserverpb.ResponseHeader | undefined;

@@ -8,8 +8,8 @@
 // | 3    | Ascending  | Previous | Less than the key                       |
 // | 4    | Descending | Previous | Greater than or equal to the key        |
 import { concatBytes } from '@distrokv/base';
-import { CursorError } from '../input-errors.ts';
-import { successor } from '../key-range.ts';
+import { CursorError } from '../errors/input-errors.ts';
+import { successor } from '../common/key-range.ts';
 
 const ASCENDING = { next: 1, previous: 3 } as const;
 const DESCENDING = { next: 2, previous: 4 } as const;

@@ -3,11 +3,11 @@ import { equalBytes, fromUtf8Strict, prefixEnd, quote, readPages } from '@distro
 import type { etcdserverpb } from '@distrokv/proto';
 import type { BrowseOptions, browse } from '@distrokv/client';
 import { isTuple } from '../codecs/tuple.ts';
-import { KvError, orRolledBack } from '../errors.ts';
-import { type Range, successor } from '../key-range.ts';
-import { checkOptions } from '../options.ts';
-import type { Call } from '../call.ts';
-import type { Listing, SkipUnreadable } from '../space.ts';
+import { KvError, orRolledBack } from '../errors/errors.ts';
+import { type Range, successor } from '../common/key-range.ts';
+import { checkOptions } from '../arguments/options.ts';
+import type { Call } from '../api/call.ts';
+import type { Listing, SkipUnreadable } from '../api/space.ts';
 import { browsePages } from './browse-pages.ts';
 import { SKIPPED, decodeOrSkip, listing } from './listing.ts';
 import type { Namespace } from './namespace.ts';

@@ -3,8 +3,8 @@
 // It keeps the mod revision of every key, but no values. If the watch cannot resume because the history was compacted, it lists the
 // keys again and reports the differences, as a live map does. Unlike a live map, it reports every event that the watch delivers.
 import { retryBackoff } from '@distrokv/client';
-import { KvError, isPassing } from '../errors.ts';
-import type { Change, Space, Watch } from '../space.ts';
+import { KvError, isPassing } from '../errors/errors.ts';
+import type { Change, Space, Watch } from '../api/space.ts';
 import { SKIPPED, decodeOrSkip, pages } from './listing.ts';
 import { type Namespace, namespaceOf } from './namespace.ts';
 

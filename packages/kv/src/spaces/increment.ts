@@ -1,14 +1,14 @@
 // `Space.increment`. Concurrent increments of one key in one process are sent as their sum, and each caller gets the
 // value that it would have got alone. If one of them moves toward a bound of its schema, the counter is read and compared.
 import { quote } from '@distrokv/base';
-import type { Guard } from '../call.ts';
-import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
-import { type CodecIncrement, addAmounts, addChecked, addToCounter, checkAmount, encodeCounter, isBounded, reads } from '../counter.ts';
-import { KvError } from '../errors.ts';
-import { type OptionNames, checkOptions } from '../options.ts';
+import type { Guard } from '../api/call.ts';
+import { ConflictRetries, gaveUp } from '../requests/conflict-retries.ts';
+import { type CodecIncrement, addAmounts, addChecked, addToCounter, checkAmount, encodeCounter, isBounded, reads } from '../codecs/counter.ts';
+import { KvError } from '../errors/errors.ts';
+import { type OptionNames, checkOptions } from '../arguments/options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
-import type { Session } from '../session.ts';
-import type { IncrementOptions } from '../space.ts';
+import type { Session } from '../session/session.ts';
+import type { IncrementOptions } from '../api/space.ts';
 import { type Counter, type CounterGuard, type Increment, claimConditions, commit } from './commit.ts';
 import { guardOf } from './counter-guard.ts';
 import type { Namespace } from './namespace.ts';

@@ -1,16 +1,16 @@
 // Paginated range reads. All pages are read at the revision of the first, so a listing is a consistent snapshot.
 import { rangePast, readPages } from '@distrokv/base';
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
-import { KvError, orRolledBack } from '../errors.ts';
-import { type Range, narrow, successor } from '../key-range.ts';
-import { type OptionNames, checkOptions } from '../options.ts';
-import type { Session } from '../session.ts';
-import type { Call } from '../call.ts';
-import { synchronous, warnIfRejected } from '../promises.ts';
-import type { Bounds, Filter, ListOptions, Listing, Page, PageOptions, PagedListing, SkipUnreadable } from '../space.ts';
+import { KvError, orRolledBack } from '../errors/errors.ts';
+import { type Range, narrow, successor } from '../common/key-range.ts';
+import { type OptionNames, checkOptions } from '../arguments/options.ts';
+import type { Session } from '../session/session.ts';
+import type { Call } from '../api/call.ts';
+import { synchronous, warnIfRejected } from '../common/promises.ts';
+import type { Bounds, Filter, ListOptions, Listing, Page, PageOptions, PagedListing, SkipUnreadable } from '../api/space.ts';
 import { type Position, borderPast, nextCursor, positionOf, previousCursor } from './cursor.ts';
 import { BOUND_OPTIONS, type Namespace, checkRevision } from './namespace.ts';
-import type { PackedRow } from './short-ranges.ts';
+import type { PackedRow } from '../session/short-ranges.ts';
 
 type Row = mvccpb.KeyValue | PackedRow;
 type CountOptions<K> = Bounds<K> & { readonly at?: number | undefined } & Call;

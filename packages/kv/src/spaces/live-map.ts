@@ -5,13 +5,13 @@
 // again and reports the differences as changes.
 import { interruptible, retryBackoff } from '@distrokv/client';
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
-import { KvError } from '../errors.ts';
-import { CancelScope } from '../cancel-scope.ts';
-import { type Range, mapKeyOf } from '../key-range.ts';
-import { checkOptions } from '../options.ts';
-import type { Call } from '../call.ts';
-import type { Bounds, Live } from '../space.ts';
-import { ViewWatch } from '../view-watch.ts';
+import { KvError } from '../errors/errors.ts';
+import { CancelScope } from '../common/cancel-scope.ts';
+import { type Range, mapKeyOf } from '../common/key-range.ts';
+import { checkOptions } from '../arguments/options.ts';
+import type { Call } from '../api/call.ts';
+import type { Bounds, Live } from '../api/space.ts';
+import { ViewWatch } from '../requests/view-watch.ts';
 import { pages } from './listing.ts';
 import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
 

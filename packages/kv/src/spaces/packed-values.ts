@@ -4,9 +4,9 @@
 // picks the revision. If the values are too large for one response, the rest is read at that revision.
 import { assert, readUint64 } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
-import type { Call } from '../call.ts';
-import { KvError, orRolledBack } from '../errors.ts';
-import type { Session } from '../session.ts';
+import type { Call } from '../api/call.ts';
+import { KvError, orRolledBack } from '../errors/errors.ts';
+import type { Session } from '../session/session.ts';
 
 type Value = Pick<mvccpb.KeyValue, 'key' | 'value' | 'modRevision'>;
 

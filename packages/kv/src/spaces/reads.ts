@@ -1,12 +1,12 @@
 // Reads by key: `Space.get`, `getMany` and `entry`.
 import { copyOut, typeNameOf } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, type keyspb, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
-import { dateAt } from '../date.ts';
-import { KvError, orRolledBack } from '../errors.ts';
-import { type OptionNames, checkOptions } from '../options.ts';
-import type { Call } from '../call.ts';
-import type { Session } from '../session.ts';
-import type { Entry } from '../space.ts';
+import { dateAt } from '../arguments/date.ts';
+import { KvError, orRolledBack } from '../errors/errors.ts';
+import { type OptionNames, checkOptions } from '../arguments/options.ts';
+import type { Call } from '../api/call.ts';
+import type { Session } from '../session/session.ts';
+import type { Entry } from '../api/space.ts';
 import { type Namespace, checkRevision } from './namespace.ts';
 import { readPacked } from './packed-values.ts';
 

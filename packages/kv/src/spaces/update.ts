@@ -1,16 +1,16 @@
 // `Space.update`: a compare-and-swap loop. Concurrent updates of one key in one process run their functions one after
 // another, each on the result of the previous one, and share a commit.
 import { mvccpb } from '@distrokv/proto';
-import type { Guard } from '../call.ts';
+import type { Guard } from '../api/call.ts';
 import { isNormalizing } from '../codecs/codec.ts';
 import { keepUnknownFields, receive } from '../codecs/unknown-fields/index.ts';
-import { ConflictRetries, gaveUp } from '../conflict-retries.ts';
-import { type OptionNames, checkOptions } from '../options.ts';
+import { ConflictRetries, gaveUp } from '../requests/conflict-retries.ts';
+import { type OptionNames, checkOptions } from '../arguments/options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
-import { throwHandling } from '../promises.ts';
-import type { Session } from '../session.ts';
-import type { UpdateOptions } from '../space.ts';
-import type { Expiry } from '../ttl.ts';
+import { throwHandling } from '../common/promises.ts';
+import type { Session } from '../session/session.ts';
+import type { UpdateOptions } from '../api/space.ts';
+import type { Expiry } from '../arguments/ttl.ts';
 import { type Put, claimConditions, commit, unchanged } from './commit.ts';
 import type { Namespace } from './namespace.ts';
 import { type Stored, readKey } from './reads.ts';

@@ -3,12 +3,12 @@
 import { is } from '@distrokv/base';
 import { interruptible } from '@distrokv/client';
 import type { etcdserverpb } from '@distrokv/proto';
-import { KvError, asKvError } from '../errors.ts';
-import { CancelScope } from '../cancel-scope.ts';
-import { type Range, singleKeyRange } from '../key-range.ts';
-import { type OptionNames, checkOptions } from '../options.ts';
-import type { Call } from '../call.ts';
-import type { Bounds, Change, Watch } from '../space.ts';
+import { KvError, asKvError } from '../errors/errors.ts';
+import { CancelScope } from '../common/cancel-scope.ts';
+import { type Range, singleKeyRange } from '../common/key-range.ts';
+import { type OptionNames, checkOptions } from '../arguments/options.ts';
+import type { Call } from '../api/call.ts';
+import type { Bounds, Change, Watch } from '../api/space.ts';
 import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
 
 export type WatchOptions<K> = { readonly key?: K; readonly from?: number | undefined } & Bounds<K> & Call;

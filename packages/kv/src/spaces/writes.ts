@@ -1,13 +1,13 @@
 // Writes outside transactions: `Space.set`, `setMany`, `delete`, `clear` and `touch`.
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { isStripping, keepUnknownFields } from '../codecs/unknown-fields/index.ts';
-import { KvError } from '../errors.ts';
-import { type Range, mapKeyOf, singleKeyRange } from '../key-range.ts';
-import { type OptionNames, checkOptions } from '../options.ts';
-import type { Session } from '../session.ts';
-import type { Call, Guard } from '../call.ts';
-import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
-import type { Expiry, Ttl } from '../ttl.ts';
+import { KvError } from '../errors/errors.ts';
+import { type Range, mapKeyOf, singleKeyRange } from '../common/key-range.ts';
+import { type OptionNames, checkOptions } from '../arguments/options.ts';
+import type { Session } from '../session/session.ts';
+import type { Call, Guard } from '../api/call.ts';
+import type { Bounds, Pair, SetManyOptions, SetOptions } from '../api/space.ts';
+import type { Expiry, Ttl } from '../arguments/ttl.ts';
 import { type Condition, type Put, type Write, checkClaim, commit, claimConditions, keyChange, unchanged } from './commit.ts';
 import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
 import { type Stored, readLatest } from './reads.ts';

@@ -262,7 +262,7 @@ export const mutations: readonly Mutation[] = [
   // --- Locks and queues of the typed API ---
   {
     name: 'a guarded write does not check its fencing token',
-    file: 'kv/dist/claims.js',
+    file: 'kv/dist/requests/claims.js',
     find: 'return isCreatedAt(key, claim.fence);',
     replace: 'return { ...isCreatedAt(key, claim.fence + 1e9), result: 3 };',
     features: ['sdk'],
@@ -270,7 +270,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "queue: a caller's ID does not deduplicate",
-    file: 'kv/dist/queue/send.js',
+    file: 'kv/dist/queue/calls/send.js',
     find: "isAbsent(keys.of('job', id)),",
     replace: '',
     features: ['sdk'],
@@ -278,7 +278,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'queue: a requeued job goes to the end of its group',
-    file: 'kv/dist/queue/group-jobs.js',
+    file: 'kv/dist/queue/groups/group-jobs.js',
     find: 'isRequeued: turn === REQUEUED_TURN',
     replace: 'isRequeued: false',
     scenario: 'job-groups',
@@ -294,7 +294,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'queue: a group does not wait for its cancelled handler',
-    file: 'kv/dist/queue/group-holds.js',
+    file: 'kv/dist/queue/groups/group-holds.js',
     find: 'this.#local.add(group);',
     replace: '',
     scenario: 'job-groups',
@@ -302,7 +302,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'queue: a failure whose response is lost is not reported',
-    file: 'kv/dist/queue/job-outcomes.js',
+    file: 'kv/dist/queue/attempts/job-outcomes.js',
     find: 'this.#unanswered.has(job)',
     replace: 'false',
     scenario: 'job-failures',
@@ -329,7 +329,7 @@ export const mutations: readonly Mutation[] = [
   // --- Batched gets ---
   {
     name: 'batched gets: a get takes the response to a request that has already left',
-    file: 'kv/dist/get-batcher.js',
+    file: 'kv/dist/session/get-batcher.js',
     find: 'return this.#join(key, signal);',
     replace: 'return ((this.shared ??= {})[mapKeyOf(key)] ??= this.#join(key, signal).finally(() => delete this.shared[mapKeyOf(key)]));',
     scenario: 'batched-gets',
@@ -347,7 +347,7 @@ export const mutations: readonly Mutation[] = [
   // --- Indexed records ---
   {
     name: 'indexes: a write does not compare the definition',
-    file: 'kv/dist/indexes/plan.js',
+    file: 'kv/dist/indexes/entries/plan.js',
     find: 'const conditions = [view.condition];',
     replace: 'const conditions = [];',
     scenario: 'records',
@@ -355,7 +355,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'indexes: a write does not compare the record whose entries it replaces',
-    file: 'kv/dist/indexes/plan.js',
+    file: 'kv/dist/indexes/entries/plan.js',
     find: 'conditions.push(unchanged(key, old?.modRevision ?? 0));',
     replace: '',
     scenario: 'records',
@@ -583,7 +583,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'periodic sync: the fence of a job is not synced',
-    file: 'kv/dist/queue/job-claims.js',
+    file: 'kv/dist/queue/attempts/job-claims.js',
     find: 'await this.#session.sync();',
     replace: ';',
     scenario: 'periodic-sync',

@@ -1,7 +1,7 @@
 // Decides whose fault it is if a value passes its schema, but cannot be stored. Bad input is a SchemaError, to which a web server
 // responds with 400. A mistake of the program is a plain TypeError.
-import { isDate } from '../../date.ts';
-import { type SchemaIssue, pathOf, schemaErrorWith } from '../../input-errors.ts';
+import { isDate } from '../../arguments/date.ts';
+import { type SchemaIssue, pathOf, schemaErrorWith } from '../../errors/input-errors.ts';
 import { type Path, fieldAt, isRecord, nameOf } from '../fields.ts';
 import { MAX_DEPTH, mapStrings, tagOf } from './plain-data.ts';
 import { fieldsOf } from './rejections.ts';

@@ -1,8 +1,8 @@
 // Plain data is what `strict` stores: primitives, dates, typed arrays, and the plain objects, arrays, maps and sets of them.
 // All of its contents are visible, so two values can be compared without knowing any class.
 import { equalBytes } from '@distrokv/base';
-import { isDate } from '../../date.ts';
-import { temporalTypeOf } from '../../temporal.ts';
+import { isDate } from '../../arguments/date.ts';
+import { temporalTypeOf } from '../../arguments/temporal.ts';
 import { type Path, isRecord } from '../fields.ts';
 import { hasPrivateState } from '../hidden-state.ts';
 

@@ -4,8 +4,8 @@
 // The messages of Valibot, ArkType and many constructors quote the value, which may be secret. They are therefore kept only in
 // the error's `issues`, which loggers do not print.
 import { messageOf } from '@distrokv/base';
-import { SchemaError, type SchemaIssue, pathOf, schemaErrorWith } from '../../input-errors.ts';
-import { isPromise } from '../../promises.ts';
+import { SchemaError, type SchemaIssue, pathOf, schemaErrorWith } from '../../errors/input-errors.ts';
+import { isPromise } from '../../common/promises.ts';
 import { nameOf } from '../fields.ts';
 import type { StandardSchemaV1 } from '../standard-schema.ts';
 

@@ -11,7 +11,7 @@
 // (successors.ts), unless the caller has set it to `undefined` there (given.ts). If that place is in doubt, the change is refused.
 // Nothing is ever kept from the value that the caller has passed.
 import { equalBytes, quote } from '@distrokv/base';
-import { KvError } from '../../errors.ts';
+import { KvError } from '../../errors/errors.ts';
 import { nameOf } from '../fields.ts';
 import { findDifference } from '../strict/plain-data.ts';
 import { Given } from './given.ts';

@@ -1,6 +1,6 @@
 // Follows the items of a list through a schema, which may sort them.
-import { dateAt, isDate, unixMsOf } from '../../date.ts';
-import { temporalTypeOf } from '../../temporal.ts';
+import { dateAt, isDate, unixMsOf } from '../../arguments/date.ts';
+import { temporalTypeOf } from '../../arguments/temporal.ts';
 import { isRecord } from '../fields.ts';
 import { isObject, itemsOf } from './parts.ts';
 

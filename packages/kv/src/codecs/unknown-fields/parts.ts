@@ -1,6 +1,6 @@
 // The parts of plain data. The items of an array or a set have no identity, whereas the parts of an object or a map have keys.
-import { isDate } from '../../date.ts';
-import { temporalParts, temporalTypeOf } from '../../temporal.ts';
+import { isDate } from '../../arguments/date.ts';
+import { temporalParts, temporalTypeOf } from '../../arguments/temporal.ts';
 import { errorFields, isError } from '../error-fields.ts';
 import { fieldOf, isRecord } from '../fields.ts';
 import { tagOf } from '../strict/plain-data.ts';

@@ -1,5 +1,5 @@
 // One place in the three versions of a value, and the questions that records, instances and leaves all ask about it.
-import { isDate } from '../../../date.ts';
+import { isDate } from '../../../arguments/date.ts';
 import { type Path, type WatchedFields, fieldAt, fieldOf, isRecord, nameOf, watchFields } from '../../fields.ts';
 import { findDifference, findNotPlain, mapStrings, somePart } from '../plain-data.ts';
 

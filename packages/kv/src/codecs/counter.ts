@@ -1,0 +1,114 @@
+// The stored form of a counter: a safe integer in decimal, which the codecs `json` and `text` both read. The server
+// applies the same rules (mvcc/src/commands/keys.ts).
+import { equalBytes, messageOf, quote, utf8 } from '@distrokv/base';
+import { type Codec, decodeBorrowed, encodeWith, isNormalizing } from './codec.ts';
+import { KvError } from '../errors/errors.ts';
+import { SchemaError, schemaErrorWith } from '../errors/input-errors.ts';
+
+/** A sign and the 16 digits of the largest safe integer. */
+const MAX_COUNTER_BYTES = 17;
+
+export function checkAmount(by: number): number {
+  if (!Number.isSafeInteger(by))
+    throw new TypeError(`increment: expected a safe integer to add, got ${typeof by === 'number' ? by : typeof by}`);
+  return by;
+}
+
+/** Adds to a stored counter, or to 0 if there is none. Throws KvError `unreadable` or `too-large`. */
+export function addToCounter(key: Uint8Array, stored: Uint8Array | undefined, by: number): number {
+  if (stored === undefined) return addAmounts(key, 0, by);
+  const text = stored.length > MAX_COUNTER_BYTES ? '' : String.fromCharCode(...stored);
+  const current = Number(text);
+  if (!Number.isSafeInteger(current) || String(current) !== text) throw notACounter(key);
+  return addAmounts(key, current, by);
+}
+
+/** Throws KvError `too-large` if the sum is not a safe integer. */
+export function addAmounts(key: Uint8Array, a: number, b: number): number {
+  if (!Number.isSafeInteger(a + b)) throw counterOverflow(key);
+  return a + b;
+}
+
+export function encodeCounter(value: number): Uint8Array {
+  return utf8(String(value));
+}
+
+/** An increment, and the codec of the space that it was called on. */
+export interface CodecIncrement {
+  readonly key: Uint8Array;
+  readonly by: number;
+  readonly codec: Codec<unknown>;
+}
+
+/**
+ * Returns whether an increment could reach a count that its codec does not read. The server knows no codec, so the client must
+ * then check the sum, and the server add under a condition (decisions/0027-rules-for-values.md).
+ */
+export function isBounded({ by, codec }: CodecIncrement): boolean {
+  return !reads(codec, by) || !reads(codec, Math.sign(by) * Number.MAX_SAFE_INTEGER);
+}
+
+/** Like `addToCounter`, but also throws if the codec would not read the sum, unless that is on its way back into the bounds. */
+export function addChecked({ key, by, codec }: CodecIncrement, stored: Uint8Array | undefined): number {
+  const count = addToCounter(key, stored, by);
+  const fault = misreading(codec, count);
+  if (fault === undefined) return count;
+  if (stored !== undefined && !reads(codec, count - by) && hasValidAhead(codec, count, Math.sign(by))) return count;
+  const { cause } = fault;
+  // A schema that reads no count at all is a mistake of the program, and not of its input.
+  if (
+    (cause instanceof SchemaError || isNormalizing(codec)) &&
+    (reads(codec, count - by) || hasValidAhead(codec, count, -1) || hasValidAhead(codec, count, 1))
+  ) {
+    const message = `cannot increment ${quote(key)}: the count would ${describeExcess(codec, count - by, count)} (${messageOf(cause)}); nothing was written`;
+    // A schema that clamps the count reports no issue.
+    throw schemaErrorWith(message, cause instanceof SchemaError ? cause.issues : [{ message }], cause);
+  }
+  // A stored count may be secret.
+  const problem = `increment: a counter is decimal text, and this space's codec does not read ${stored === undefined ? by : 'the count'} back (${messageOf(cause)})`;
+  throw new TypeError(`${problem}; keep counters in a space of json() and within the bounds of its schema, or call update`, fault);
+}
+
+/** Names the bound between a valid count and an invalid one, which it finds by bisection. */
+function describeExcess(codec: Codec<unknown>, valid: number, invalid: number): string {
+  const direction = Math.sign(invalid - valid);
+  if (!reads(codec, valid)) return 'fail its schema';
+  while (Math.abs(invalid - valid) > 1) {
+    const middle = valid + Math.trunc((invalid - valid) / 2);
+    if (reads(codec, middle)) valid = middle;
+    else invalid = middle;
+  }
+  // A schema that accepts only even numbers, for example, has no bound here.
+  if (!reads(codec, valid - direction)) return 'fail its schema';
+  return `pass its schema's ${direction < 0 ? 'minimum' : 'maximum'} of ${valid}`;
+}
+
+/** A schema does not reveal its bounds, so this tries counts at doubling distances from `count` and from zero. */
+function hasValidAhead(codec: Codec<unknown>, count: number, direction: number): boolean {
+  const distances = Array.from({ length: 53 }, (_, i) => 2 ** i);
+  const others = distances.flatMap((distance) => [count + direction * distance, distance - 1, -distance]);
+  return others.some((other) => (other - count) * direction > 0 && reads(codec, other));
+}
+
+export const reads = (codec: Codec<unknown>, count: number): boolean => misreading(codec, count) === undefined;
+
+/** Returns the reason why `codec` would not read `count` back, if there is one. */
+function misreading<V>(codec: Codec<V>, count: number): { readonly cause: unknown } | undefined {
+  try {
+    const stored = encodeCounter(count);
+    const read = decodeBorrowed(codec, stored);
+    if (typeof read === 'object' ? equalBytes(encodeWith(codec, read), stored) : String(read) === String(count)) return undefined;
+    return { cause: new TypeError('it would return another value') };
+  } catch (cause) {
+    return { cause };
+  }
+}
+
+export function notACounter(key: Uint8Array): KvError {
+  return new KvError('unreadable', `cannot increment ${quote(key)}: its value is not an integer; set or delete the key first`, { key });
+}
+
+export function counterOverflow(key: Uint8Array): KvError {
+  const message = `cannot increment ${quote(key)}: the result would lie outside ±${Number.MAX_SAFE_INTEGER}; nothing was written`;
+  return new KvError('too-large', message, { key });
+}

@@ -1,0 +1,38 @@
+// What takes part in a transaction beside the keys of its spaces: the calls on jobs. A transaction knows only this interface.
+import type { etcdserverpb } from '@distrokv/proto';
+import type { Guard } from '../api/call.ts';
+import type { Session } from '../session/session.ts';
+import type { Transaction } from '../api/space.ts';
+import type { Condition, Put } from '../spaces/commit.ts';
+
+/** What one attempt of a transaction offers its participant. */
+export interface JoinedAttempt {
+  readonly session: Session;
+  readonly options: Guard;
+  /** Reads at the revision of the attempt, which is undefined until its first read. */
+  readonly read: <A extends { readonly revision: number }>(read: (at: number | undefined) => Promise<A>) => Promise<A>;
+  /** Buffers a write, which the attempt's own reads then see. */
+  readonly write: (put: Put) => void;
+  /** Must precede the effects of each call. It throws if the transaction's function has ended. */
+  readonly countCall: () => void;
+}
+
+/** An operation that the commit includes, and the conditions that it adds. */
+export interface CommitPart {
+  readonly conditions: readonly Condition[];
+  readonly operation: etcdserverpb.RequestOp;
+}
+
+export interface Participant extends Pick<Transaction<unknown, unknown>, 'send' | 'cancel' | 'notify'> {
+  /** Whether the attempt must commit even if it has buffered no write. The other members are used only then. */
+  readonly isActive: boolean;
+  /** The keys whose earlier writes the commit must follow. */
+  readonly keys: readonly Uint8Array[];
+  /** Waits for the calls that the function has not awaited, and rejects if any call has. */
+  finish(): Promise<void>;
+  /** `otherKeys` counts what else the transaction reads and writes. */
+  plan(otherKeys: number, isRetry: boolean): Promise<CommitPart[]>;
+}
+
+/** Creates the participant of an attempt. */
+export type Join = (attempt: JoinedAttempt) => Participant;
