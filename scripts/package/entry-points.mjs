@@ -24,7 +24,7 @@ export const cliEntries = {
 
 /** Worker thread entry points. Each must be a separate file, which is looked up beside the code that starts it. */
 export const workerEntries = {
-  'backup-worker': 'packages/server/dist/operations/backup/backup-worker.js',
+  'backup-worker': 'packages/server/dist/operations/backup/shipping/backup-worker.js',
   'background-worker': 'packages/lsm/dist/compaction/background-worker.js',
   'password-worker': 'packages/server/dist/api/auth/password-worker.js',
   'write-worker': 'packages/server/dist/operations/etcd-snapshot/write-worker.js',

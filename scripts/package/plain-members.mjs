@@ -14,7 +14,7 @@ const internalModules = [
   ...['lsm/keys', 'lsm/log', 'lsm/memtable', 'lsm/compaction', 'lsm/row-cache', 'lsm/tree'],
   ...['lsm/table', '!lsm/table/table-file', 'lsm/write', '!lsm/write/batch'],
   ...['lsm/read', '!lsm/read/key-iterator', '!lsm/read/keyspace', '!lsm/read/snapshot', '!lsm/read/version-iterator'],
-  ...['server/common/time-slices', 'server/consensus/peers', 'server/consensus/raft-log', 'server/consensus/replica'],
+  ...['server/common/scheduling/time-slices', 'server/consensus/peers', 'server/consensus/raft-log', 'server/consensus/replica'],
   ...['server/admission', 'server/api/handlers', 'server/api/pipeline', 'server/api/tasks'],
 ];
 

@@ -1,9 +1,9 @@
 // The first start of a sole member that has a backup target. If the target holds a backup, the member's store was lost, or its
 // volume is not mounted. The member then refuses to start, unless it was told to restore itself (`restoring-start.ts`).
-import type { BackupSettings } from './common/backup-target.ts';
-import { hasMarker } from './common/data-files.ts';
+import type { BackupSettings } from './common/files/backup-target.ts';
+import { hasMarker } from './common/files/data-files.ts';
 import { hasStartedBefore } from './data-dir/data-directory.ts';
-import { checkNoEarlierBackup } from './operations/backup/check-target.ts';
+import { checkNoEarlierBackup } from './operations/backup/shipping/check-target.ts';
 import type { StartOptions } from './running-server.ts';
 import type { Wording } from './common/terms.ts';
 

@@ -1,8 +1,8 @@
 // The production transport of a member: gRPC on the configured ports, and in-process calls. The code for ports is
 // loaded lazily, because an embedded store usually has none.
 import { GrpcError } from '@distrokv/grpc';
-import { type ServerConfig, serverDefaults } from './common/config.ts';
-import { OVERHEAD_BYTES, type ListenerOptions, createGrpcServer } from './common/listeners.ts';
+import { type ServerConfig, serverDefaults } from './common/config/config.ts';
+import { OVERHEAD_BYTES, type ListenerOptions, createGrpcServer } from './common/network/listeners.ts';
 import type { ClientTransport, PeerOptions, PeerTransport, Transport } from './consensus/peers/transport.ts';
 import { TrustedHttp } from './trusted-http.ts';
 

@@ -4,8 +4,8 @@ import type { Socket, Timers } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
 import type { IssuedTokens } from './api/auth/tokens.ts';
 import { Handover } from './api/pipeline/handover.ts';
-import { text } from './common/http-responses.ts';
-import type { HttpHandler, HttpRequest, HttpResponse } from './common/http-types.ts';
+import { text } from './common/network/http-responses.ts';
+import type { HttpHandler, HttpRequest, HttpResponse } from './common/network/http-types.ts';
 import type { ClientTransport } from './consensus/peers/transport.ts';
 
 export class KeptClients {

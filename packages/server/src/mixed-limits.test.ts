@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { memberId, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { configurationOf, decodeConfiguration, encodeConfiguration } from '@distrokv/raft';
-import { LEAST_MEMORY_BYTES } from './common/memory-budget.ts';
+import { LEAST_MEMORY_BYTES } from './common/config/memory-budget.ts';
 import { MixedCluster } from './test-support/mixed-cluster.ts';
 
 const { put, range } = pb.KV.methods;

@@ -5,8 +5,8 @@ import { utf8 } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
 import { type Channel, type GrpcError, createChannel, createServer } from '@distrokv/grpc';
 import { type Method, etcdserverpb as pb, peer } from '@distrokv/proto';
-import type { ServerConfig } from './common/config.ts';
-import { writeMarker } from './common/data-files.ts';
+import type { ServerConfig } from './common/config/config.ts';
+import { writeMarker } from './common/files/data-files.ts';
 import type { RunningServer } from './running-server.ts';
 import { Members } from './test-support/members.ts';
 

@@ -13,8 +13,8 @@ import { type Command, Store, commands, decodeCommand } from '@distrokv/mvcc';
 import { type Method, type Service, keyspb, kvservice, etcdserverpb as pb, quotapb, v3electionpb, v3lockpb } from '@distrokv/proto';
 // Loaded now, because simulated time does not wait for an import.
 import './api/auth/bcrypt.ts';
-import { parseEndpointUrls } from './common/config.ts';
-import { LEAST_MEMORY_BYTES } from './common/memory-budget.ts';
+import { parseEndpointUrls } from './common/config/config.ts';
+import { LEAST_MEMORY_BYTES } from './common/config/memory-budget.ts';
 import { EXISTING, extremeRequests, pick } from './test-support/extreme-requests.ts';
 import { MixedCluster } from './test-support/mixed-cluster.ts';
 

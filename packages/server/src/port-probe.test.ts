@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { MemoryNetwork, type Network, SimulatedTime, createMemoryEnv } from '@distrokv/env';
 import { createChannel } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { type ServerConfig, parseEndpointUrls } from './common/config.ts';
+import { type ServerConfig, parseEndpointUrls } from './common/config/config.ts';
 import { probePorts } from './port-probe.ts';
 
 test('a client that connects while the ports are probed gets UNAVAILABLE, not UNIMPLEMENTED', async () => {

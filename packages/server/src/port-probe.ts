@@ -1,10 +1,10 @@
 // Checks that a member's ports are available before it starts.
 import type { Env, Network } from '@distrokv/env';
 import { createServer } from '@distrokv/grpc';
-import type { EndpointUrl, ServerConfig } from './common/config.ts';
-import { listenAddressOf } from './common/listen-address.ts';
-import { listenError } from './common/listeners.ts';
-import { TlsFiles } from './common/tls-files.ts';
+import type { EndpointUrl, ServerConfig } from './common/config/config.ts';
+import { listenAddressOf } from './common/network/listen-address.ts';
+import { listenError } from './common/network/listeners.ts';
+import { TlsFiles } from './common/network/tls-files.ts';
 import { type Wording, aboutSetting } from './common/terms.ts';
 
 const BOTH_PORTS: Wording = (terms) => `other ports with ${terms.listenSettings}`;

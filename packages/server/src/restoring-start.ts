@@ -2,17 +2,17 @@
 //
 // 1. It downloads and checks the latest state, if its directory is empty or behind the target. The process that it will replace still serves
 //    meanwhile, so a download that fails stops nobody.
-// 2. It claims the target, which fences that process (`operations/backup/run-claims.ts`).
+// 2. It claims the target, which fences that process (`operations/backup/runs/run-claims.ts`).
 // 3. It replays what has been written since the download, and installs the store.
-// 4. The member begins a base backup in the timeline of its run (`operations/backup/run.ts`). It serves as soon as that can be
-//    restored, which usually takes only a link to the state of step 3 (`operations/backup/base-link.ts`).
+// 4. The member begins a base backup in the timeline of its run (`operations/backup/runs/run.ts`). It serves as soon as that can be
+//    restored, which usually takes only a link to the state of step 3 (`operations/backup/target/base-link.ts`).
 //
 // From before the restore's first write until after VERSION, the file RESTORING marks an empty directory. A start that finds it
 // without VERSION either restores again or is refused (`data-dir/storage/storage.ts`).
 import { encodeRevisionTimes } from './api/tasks/revision-times.ts';
 import { StagedStore } from './auto-membership/staged-store.ts';
-import type { BackupSettings } from './common/backup-target.ts';
-import { OWN_RESTORE, writeMarker } from './common/data-files.ts';
+import type { BackupSettings } from './common/files/backup-target.ts';
+import { OWN_RESTORE, writeMarker } from './common/files/data-files.ts';
 import { ServerError, messageIn } from './common/errors.ts';
 import { asServerError, openDataDirectory } from './data-dir/data-directory.ts';
 import { bootstrapOf } from './data-dir/identity.ts';
@@ -20,15 +20,15 @@ import { install } from './data-dir/install.ts';
 import { type Lineage, UUID_BYTES } from './data-dir/new-history.ts';
 import { nextKeptPath } from './data-dir/set-aside.ts';
 import { beforeFirstStart } from './first-start.ts';
-import { ancestryOf } from './operations/backup/ancestry.ts';
-import { Archive, callTimeoutMs } from './operations/backup/archive.ts';
-import type { BaseLink } from './operations/backup/base-link.ts';
-import { StaleDirectoryError } from './operations/backup/check-directory.ts';
-import { RefusedTargetError, checkNoBackupBelow, checkTarget, hasEarlierBackup } from './operations/backup/check-target.ts';
-import { type RestorePlan, planRestore } from './operations/backup/restore-plan.ts';
-import { ReplacedError, claimRun, retryAfterClaim } from './operations/backup/run-claims.ts';
-import type { Restored, RunOptions } from './operations/backup/run.ts';
-import { type Timeline, checkIsLatest, chooseAmong, highestRevision, listTimelines } from './operations/backup/timelines.ts';
+import { ancestryOf } from './operations/backup/runs/ancestry.ts';
+import { Archive, callTimeoutMs } from './operations/backup/target/archive.ts';
+import type { BaseLink } from './operations/backup/target/base-link.ts';
+import { StaleDirectoryError } from './operations/backup/runs/check-directory.ts';
+import { RefusedTargetError, checkNoBackupBelow, checkTarget, hasEarlierBackup } from './operations/backup/shipping/check-target.ts';
+import { type RestorePlan, planRestore } from './operations/backup/restore/restore-plan.ts';
+import { ReplacedError, claimRun, retryAfterClaim } from './operations/backup/runs/run-claims.ts';
+import type { Restored, RunOptions } from './operations/backup/runs/run.ts';
+import { type Timeline, checkIsLatest, chooseAmong, highestRevision, listTimelines } from './operations/backup/target/timelines.ts';
 import type { OwnServer, StartOptions } from './running-server.ts';
 
 const PROGRESS_MS = 10_000;

@@ -5,7 +5,7 @@ import { utf8 } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { writeFileAtomically } from './common/files.ts';
+import { writeFileAtomically } from './common/files/files.ts';
 import type { RunningServer } from './running-server.ts';
 import { Members } from './test-support/members.ts';
 

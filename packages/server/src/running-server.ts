@@ -4,7 +4,7 @@ import type { Env, Logger, Socket } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
 import type { Lease, Peeked, PeekedRange, ShortRange } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';
-import type { ServerConfig } from './common/config.ts';
+import type { ServerConfig } from './common/config/config.ts';
 import type { StorageSizes } from './data-dir/storage/storage.ts';
 
 /** The options of {@link startServer}. */

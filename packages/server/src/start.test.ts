@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { httpStatus } from '@distrokv/sim/world';
-import { parseEndpointUrls } from './common/config.ts';
+import { parseEndpointUrls } from './common/config/config.ts';
 import type { OwnServer } from './running-server.ts';
 import { Members } from './test-support/members.ts';
 

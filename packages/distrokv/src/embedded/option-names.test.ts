@@ -14,7 +14,7 @@ const FLAG = /(?<=[ ('"`])--[a-z][a-z-]+\b(?![.#]| [<=]=)/;
 const OUT_OF_REACH = {
   'is a default that `open` replaces': /^server\/src\/common\/terms\.ts|const raiseFlag|ServerError\('data-locked'/,
   'is what a peer says, which `joinCluster` puts in other terms':
-    /^server\/src\/(common\/peer-errors|consensus\/peers\/peer-auth)\.ts|so a rejoin needs/,
+    /^server\/src\/(common\/network\/peer-errors|consensus\/peers\/peer-auth)\.ts|so a rejoin needs/,
   'needs a setting that `open` lacks':
     /^server\/src\/(auto-membership|api\/audit)\/|--(root-password-file|members-file|hold-feature-level|quota-backend-bytes|dashboard=read)|members-file: /,
   'is printed by a command':

@@ -18,7 +18,7 @@ import {
   owned,
 } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
-import { type NumberedCall as Call, waitsOutOutage, outageWaitOfWrite } from '../common/clients.ts';
+import { type NumberedCall as Call, waitsOutOutage, outageWaitOfWrite } from '../common/network/clients.ts';
 import type { Replica } from '../consensus/replica/replica.ts';
 import type { HistoryShares } from './history-shares.ts';
 import { asTxn, namesReservedLease, proposeWithReservedLease } from './reserved-lease.ts';

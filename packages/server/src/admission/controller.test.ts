@@ -5,7 +5,7 @@ import { clusterId, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import type { Steps } from '@distrokv/mvcc';
 import { etcdserverpb as pb, quotapb } from '@distrokv/proto';
-import type { Credentials } from '../common/credentials.ts';
+import type { Credentials } from '../common/network/credentials.ts';
 import { Principal } from '../api/auth/principal.ts';
 import { anonymousCall } from '../test-support/anonymous-call.ts';
 import { Replicas } from '../test-support/replicas.ts';

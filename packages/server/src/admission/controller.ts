@@ -25,9 +25,9 @@ import {
   type Unguarded,
   addsData,
 } from '@distrokv/mvcc';
-import type { Credentials } from '../common/credentials.ts';
-import { budgetOf } from '../common/memory-budget.ts';
-import { type Cancellable, type SliceScheduler, schedulerOf } from '../common/time-slices.ts';
+import type { Credentials } from '../common/network/credentials.ts';
+import { budgetOf } from '../common/config/memory-budget.ts';
+import { type Cancellable, type SliceScheduler, schedulerOf } from '../common/scheduling/time-slices.ts';
 import { noLeader, serverStopped, tooManyRequests } from '../consensus/replica/errors.ts';
 import type { Replica } from '../consensus/replica/replica.ts';
 import { Budget } from './budget.ts';

@@ -7,7 +7,7 @@ import type { Env } from '@distrokv/env';
 import type { CallConnection, ServerCall } from '@distrokv/grpc';
 import { ApiError, type Store } from '@distrokv/mvcc';
 import type { quotapb } from '@distrokv/proto';
-import { TokenBucket } from '../common/token-bucket.ts';
+import { TokenBucket } from '../common/scheduling/token-bucket.ts';
 import { tooManyRequests } from '../consensus/replica/errors.ts';
 import { Account, type Budget } from './budget.ts';
 

@@ -1,6 +1,6 @@
 // Finds the `Sender` of a call, and knows whether senders currently compete for the member.
 import { ApiError, type Caller } from '@distrokv/mvcc';
-import type { Credentials } from '../common/credentials.ts';
+import type { Credentials } from '../common/network/credentials.ts';
 import { Sender, type SenderBudgets, type SenderHost } from './sender.ts';
 
 /** A client that makes a call this often stays protected between its calls. */

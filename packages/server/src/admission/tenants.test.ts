@@ -7,7 +7,7 @@ import { type Steps, hasRange } from '@distrokv/mvcc';
 import { type Method, authpb, browse, keyspb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
 // Loaded now, because simulated time does not wait for an import.
 import '../api/auth/bcrypt.ts';
-import { LEAST_MEMORY_BYTES } from '../common/memory-budget.ts';
+import { LEAST_MEMORY_BYTES } from '../common/config/memory-budget.ts';
 import { Members } from '../test-support/members.ts';
 import { ReadQueue } from './read-queue.ts';
 import { Sender } from './sender.ts';

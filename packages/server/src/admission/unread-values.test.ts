@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { EMPTY, fromUtf8, utf8 } from '@distrokv/base';
 import { type Method, kvservice, type mvccpb, etcdserverpb as pb, usage } from '@distrokv/proto';
-import { LEAST_MEMORY_BYTES, budgetOf } from '../common/memory-budget.ts';
+import { LEAST_MEMORY_BYTES, budgetOf } from '../common/config/memory-budget.ts';
 import { Members } from '../test-support/members.ts';
 import { isSampled, slowTest } from '../test-support/tier.ts';
 

@@ -10,8 +10,8 @@ import { type MemberId, assert, clusterId, hex, hexId, memberId } from '@distrok
 import { type Env, silentLogger } from '@distrokv/env';
 import { StoreLoader } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { hasMarker, readMarker, removeMarkers, writeMarker } from '../common/data-files.ts';
-import type { ListenerOptions } from '../common/listeners.ts';
+import { hasMarker, readMarker, removeMarkers, writeMarker } from '../common/files/data-files.ts';
+import type { ListenerOptions } from '../common/network/listeners.ts';
 import { type CheckedStore, checkStore } from '../data-dir/check-store.ts';
 import { type DataDirectory, openDataDirectory, raiseVersion } from '../data-dir/data-directory.ts';
 import { clusterIdOf } from '../data-dir/identity.ts';

@@ -3,10 +3,10 @@
 import { type Handlers, GrpcError } from '@distrokv/grpc';
 import { type Service, peer } from '@distrokv/proto';
 import { clientPorts } from '../client-ports.ts';
-import { json, text } from '../common/http-responses.ts';
-import type { HttpResponse } from '../common/http-types.ts';
-import { type ListenerOptions, createGrpcServer, listenError, listenOn } from '../common/listeners.ts';
-import { TlsFiles } from '../common/tls-files.ts';
+import { json, text } from '../common/network/http-responses.ts';
+import type { HttpResponse } from '../common/network/http-types.ts';
+import { type ListenerOptions, createGrpcServer, listenError, listenOn } from '../common/network/listeners.ts';
+import { TlsFiles } from '../common/network/tls-files.ts';
 import { NotReady } from '../consensus/replica/errors.ts';
 import { clientServices } from '../api/pipeline/methods.ts';
 

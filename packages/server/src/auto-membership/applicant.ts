@@ -1,8 +1,8 @@
 // The role of a process that has no identity, because its disk is empty or its former identity has ended. It waits
 // until a cluster adds it, or until it is entitled to create or restore one (`plan-founding.ts`).
 import { defined, messageOf, unreachable } from '@distrokv/base';
-import type { RestorePlan } from '../operations/backup/restore-plan.ts';
-import type { ListenerOptions } from '../common/listeners.ts';
+import type { RestorePlan } from '../operations/backup/restore/restore-plan.ts';
+import type { ListenerOptions } from '../common/network/listeners.ts';
 import type { ApplicantDirectory } from './applicant-directory.ts';
 import { BACKUP_POLL_MS, BackupCheck } from './backup-check.ts';
 import { type ApplicantPlan, RECOVERY_ADVICE, planAsApplicant } from './plan-founding.ts';

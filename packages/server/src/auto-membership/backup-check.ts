@@ -1,9 +1,9 @@
 // Consults the backup target before a cluster is created or recovered. It is the only witness of a cluster whose disks
 // are all gone, and of one that is still running where this process cannot reach it.
 import type { Env } from '@distrokv/env';
-import { Archive, callTimeoutMs } from '../operations/backup/archive.ts';
-import { type RestorePlan, planRestore } from '../operations/backup/restore-plan.ts';
-import { readHead } from '../operations/backup/timeline-head.ts';
+import { Archive, callTimeoutMs } from '../operations/backup/target/archive.ts';
+import { type RestorePlan, planRestore } from '../operations/backup/restore/restore-plan.ts';
+import { readHead } from '../operations/backup/target/timeline-head.ts';
 import {
   type Timeline,
   AmbiguityError,
@@ -13,8 +13,8 @@ import {
   listTimelines,
   noBackupError,
   timelineIds,
-} from '../operations/backup/timelines.ts';
-import type { BackupSettings } from '../common/backup-target.ts';
+} from '../operations/backup/target/timelines.ts';
+import type { BackupSettings } from '../common/files/backup-target.ts';
 import { ServerError } from '../common/errors.ts';
 import type { DesiredMembership } from './members-file.ts';
 

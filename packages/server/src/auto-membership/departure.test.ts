@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { memberId } from '@distrokv/base';
 import { peer as pb } from '@distrokv/proto';
 import { configurationOf } from '@distrokv/raft';
-import type { ListenerOptions } from '../common/listeners.ts';
+import type { ListenerOptions } from '../common/network/listeners.ts';
 import { Departure } from './departure.ts';
 import { addressOf } from './members-file.ts';
 

@@ -8,7 +8,7 @@
 // This delays a real shutdown by `--stop-wait`, so it needs a reason: a members file shows the shorter list, or the flag
 // was set explicitly. The latter is for supervisors like Kubernetes, which do not update the file of a stopping member.
 import type { Configuration } from '@distrokv/raft';
-import type { ListenerOptions } from '../common/listeners.ts';
+import type { ListenerOptions } from '../common/network/listeners.ts';
 import { addressOf, isListed } from './members-file.ts';
 import { hasLostQuorum, isQuorum, mayStop, reportOf } from './reports.ts';
 import type { Report, Survey } from './survey.ts';

@@ -8,7 +8,7 @@
 import { messageOf, textFileLines } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
 import { TIMELINE_ID } from '../data-dir/timeline-record.ts';
-import { parseMemberList } from '../common/endpoint-urls.ts';
+import { parseMemberList } from '../common/config/endpoint-urls.ts';
 import { ServerError } from '../common/errors.ts';
 import type { ListedMember } from '../consensus/membership/manager.ts';
 

@@ -3,10 +3,10 @@
 import { EMPTY, type MemberId, hexId, memberId, messageOf, unreachable } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { type Configuration, type TargetConfiguration, isJoint } from '@distrokv/raft';
-import type { ListenerOptions } from '../common/listeners.ts';
+import type { ListenerOptions } from '../common/network/listeners.ts';
 import type { ManagedMember } from '../consensus/membership/manager.ts';
 import { appliedConfiguration } from '../consensus/replica/membership.ts';
-import { withMember, withoutMember } from '../api/handlers/cluster.ts';
+import { withMember, withoutMember } from '../api/handlers/cluster/cluster.ts';
 import { timelineIdOf } from '../data-dir/timeline-record.ts';
 import { Departure } from './departure.ts';
 import { addressOf } from './members-file.ts';

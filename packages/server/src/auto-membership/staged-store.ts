@@ -1,13 +1,13 @@
 // The store from which a recovered cluster starts. It comes from the backup or from a surviving member, and is built in
 // `recovery.tmp/`, because a member that is still running may use the staging directory meanwhile.
 import type { etcdserverpb as pb } from '@distrokv/proto';
-import type { Archive } from '../operations/backup/archive.ts';
-import type { Mark } from '../operations/backup/catalog.ts';
-import { type RebuildOptions, rebuildStore, replayNewSegments } from '../operations/backup/rebuild.ts';
-import { dataPath } from '../common/data-files.ts';
+import type { Archive } from '../operations/backup/target/archive.ts';
+import type { Mark } from '../operations/backup/target/catalog.ts';
+import { type RebuildOptions, rebuildStore, replayNewSegments } from '../operations/backup/restore/rebuild.ts';
+import { dataPath } from '../common/files/data-files.ts';
 import { ServerError } from '../common/errors.ts';
-import { isDirectory, removeTree } from '../common/files.ts';
-import type { ListenerOptions } from '../common/listeners.ts';
+import { isDirectory, removeTree } from '../common/files/files.ts';
+import type { ListenerOptions } from '../common/network/listeners.ts';
 import { type CheckedStore, checkStore } from '../data-dir/check-store.ts';
 import { finishInstall } from '../data-dir/install.ts';
 import { type Lineage, beginNewHistory, leadOverClock } from '../data-dir/new-history.ts';

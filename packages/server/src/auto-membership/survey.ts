@@ -7,11 +7,11 @@
 import { messageOf } from '@distrokv/base';
 import { type Channel, GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
-import type { ListenerOptions } from '../common/listeners.ts';
-import { NONCE_BYTES, type PeerSecret } from '../common/peer-secret.ts';
-import type { TlsFiles } from '../common/tls-files.ts';
+import type { ListenerOptions } from '../common/network/listeners.ts';
+import { NONCE_BYTES, type PeerSecret } from '../common/network/peer-secret.ts';
+import type { TlsFiles } from '../common/network/tls-files.ts';
 import { dial, targetOf } from '../consensus/peers/address.ts';
-import { peerTimeoutMs } from '../common/peer-timeouts.ts';
+import { peerTimeoutMs } from '../common/config/peer-timeouts.ts';
 import { type Seat, addressOf } from './members-file.ts';
 
 const MAX_RESPONSE_BYTES = 1 << 20;

@@ -4,8 +4,8 @@
 // backup is restored next to its store, so a backup that turns out to be damaged costs nothing: the recovery then uses
 // its intact part, or the member's data. A target that is only unreachable, or lacks a key, is waited for.
 import { defined, messageOf } from '@distrokv/base';
-import type { Timeline } from '../operations/backup/timelines.ts';
-import type { ListenerOptions } from '../common/listeners.ts';
+import type { Timeline } from '../operations/backup/target/timelines.ts';
+import type { ListenerOptions } from '../common/network/listeners.ts';
 import type { Lineage } from '../data-dir/new-history.ts';
 import { ApplicantDirectory } from './applicant-directory.ts';
 import { BACKUP_POLL_MS, BackupCheck, isDamage } from './backup-check.ts';

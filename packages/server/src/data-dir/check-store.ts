@@ -7,8 +7,8 @@ import { type Engine, type Fault, LsmError, isShortage, verifyStore } from '@dis
 import { OWN_LEVEL, Store, checkStateSteps, openStoreEngine } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { ServerError } from '../common/errors.ts';
-import { removeTree } from '../common/files.ts';
-import { runInSlices } from '../common/time-slices.ts';
+import { removeTree } from '../common/files/files.ts';
+import { runInSlices } from '../common/scheduling/time-slices.ts';
 import { appliedConfiguration } from '../consensus/replica/membership.ts';
 import { cloneStore, stagedStore, stagingDirectory } from './staging.ts';
 

@@ -2,8 +2,8 @@
 import { type Env, FsError, diskFailureOf } from '@distrokv/env';
 import { summarizeManifest } from '@distrokv/lsm';
 import { STATE_KEY, type StoreState, decodeState } from '@distrokv/mvcc';
-import { damagedPart } from '../common/corruption.ts';
-import { removeTree } from '../common/files.ts';
+import { damagedPart } from '../common/files/corruption.ts';
+import { removeTree } from '../common/files/files.ts';
 import { withEngine } from './offline-engine.ts';
 import { cloneStore, readManifestFile } from './staging.ts';
 

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { seededRandom } from '@distrokv/base';
 import { MemoryFileSystem } from '@distrokv/env';
 import { openDataDirectory } from './data-directory.ts';
-import { writeFileAtomically } from '../common/files.ts';
+import { writeFileAtomically } from '../common/files/files.ts';
 
 async function withFiles(...paths: readonly string[]): Promise<MemoryFileSystem> {
   const fs = new MemoryFileSystem();

@@ -16,8 +16,8 @@ import {
 } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { type Entry, decodeConfiguration } from '@distrokv/raft';
-import { serverDefaults } from '../common/config.ts';
-import { REPAIRED_PREFIX, dataPath, readMarker } from '../common/data-files.ts';
+import { serverDefaults } from '../common/config/config.ts';
+import { REPAIRED_PREFIX, dataPath, readMarker } from '../common/files/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import type { LogIdentity } from '../consensus/raft-log/codec.ts';
 import { type LogSalvage, salvageRaftLog } from '../consensus/raft-log/salvage.ts';

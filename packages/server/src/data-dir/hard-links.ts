@@ -1,8 +1,8 @@
 // Finds out at startup whether the file system has hard links. Without them a member serves, but cannot make a
 // checkpoint, and nobody would notice until a snapshot is needed.
 import { type FileSystem, FsError } from '@distrokv/env';
-import { dataPath } from '../common/data-files.ts';
-import { isLinkRefused, removeIfExists } from '../common/files.ts';
+import { dataPath } from '../common/files/data-files.ts';
+import { isLinkRefused, removeIfExists } from '../common/files/files.ts';
 import { MANIFEST } from './staging.ts';
 
 /** Returns the problem to report, if there is one. The directory must have a store. */

@@ -1,8 +1,8 @@
 // Removes and links the files of a store or a Raft log, and leaves whatever other programs have put beside them.
 import type { FileSystem } from '@distrokv/env';
 import { isStoreFile } from '@distrokv/lsm';
-import { dataPath } from '../common/data-files.ts';
-import { emptyDirectory, linkTree, removeTree } from '../common/files.ts';
+import { dataPath } from '../common/files/data-files.ts';
+import { emptyDirectory, linkTree, removeTree } from '../common/files/files.ts';
 import { isLogFile } from '../consensus/raft-log/recovery.ts';
 
 type Part = 'db' | 'raft';

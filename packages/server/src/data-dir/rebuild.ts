@@ -23,9 +23,9 @@ import {
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Entry, HardState } from '@distrokv/raft';
 import { describeLogFault } from '../consensus/raft-log/salvage.ts';
-import { dataPath } from '../common/data-files.ts';
+import { dataPath } from '../common/files/data-files.ts';
 import type { ServerError } from '../common/errors.ts';
-import { emptyDirectory, linkTree, removeTree } from '../common/files.ts';
+import { emptyDirectory, linkTree, removeTree } from '../common/files/files.ts';
 import {
   type Evidence,
   type KnownMember,

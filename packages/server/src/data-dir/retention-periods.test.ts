@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createMemoryEnv, silentLogger } from '@distrokv/env';
-import type { AutoCompaction, ServerConfig } from '../common/config.ts';
-import { writeMarker } from '../common/data-files.ts';
+import type { AutoCompaction, ServerConfig } from '../common/config/config.ts';
+import { writeMarker } from '../common/files/data-files.ts';
 import { BackupFixture } from '../test-support/backup-fixture.ts';
 import { withRetentionPeriods } from './retention-periods.ts';
 

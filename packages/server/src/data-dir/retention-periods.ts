@@ -5,8 +5,8 @@
 // script that has given one, and the application that relies on the default.
 import { messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
-import type { ServerConfig } from '../common/config.ts';
-import { dataPath, readMarker, writeMarker } from '../common/data-files.ts';
+import type { ServerConfig } from '../common/config/config.ts';
+import { dataPath, readMarker, writeMarker } from '../common/files/data-files.ts';
 
 /** Stands in for a period that cannot be read, so that nothing is discarded. */
 const CENTURY_MS = 100 * 365 * 86_400_000;

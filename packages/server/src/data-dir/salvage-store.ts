@@ -14,8 +14,8 @@ import {
   storeKeyspaces,
 } from '@distrokv/mvcc';
 import { ServerError } from '../common/errors.ts';
-import { listDirectory, removeIfExists, removeTree } from '../common/files.ts';
-import { runInSlices } from '../common/time-slices.ts';
+import { listDirectory, removeIfExists, removeTree } from '../common/files/files.ts';
+import { runInSlices } from '../common/scheduling/time-slices.ts';
 import { isManifestCut } from './cut-manifest.ts';
 import { withEngine } from './offline-engine.ts';
 import { MANIFEST, cloneStore } from './staging.ts';

@@ -2,8 +2,8 @@
 // the originals are removed.
 import { type MemberId, hexId } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
-import { dataPath } from '../common/data-files.ts';
-import { isDirectory, linkOrCopy, listDirectory, removeTree } from '../common/files.ts';
+import { dataPath } from '../common/files/data-files.ts';
+import { isDirectory, linkOrCopy, listDirectory, removeTree } from '../common/files/files.ts';
 import { MANIFEST } from './staging.ts';
 import { linkPart } from './own-files.ts';
 

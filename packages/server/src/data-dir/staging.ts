@@ -2,8 +2,8 @@
 // installed. It is inside the data directory, so its files can be hard-linked to and from `db/`.
 import type { FileSystem } from '@distrokv/env';
 import { isStoreFile } from '@distrokv/lsm';
-import { dataPath } from '../common/data-files.ts';
-import { linkOrCopy, listDirectory, readUnlessBadSector, removeTree } from '../common/files.ts';
+import { dataPath } from '../common/files/data-files.ts';
+import { linkOrCopy, listDirectory, readUnlessBadSector, removeTree } from '../common/files/files.ts';
 
 /** The file in the staging directory that identifies a Raft snapshot, so that its transfer can resume. */
 export const ID_FILE = 'ID';

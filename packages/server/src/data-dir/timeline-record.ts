@@ -1,5 +1,5 @@
 // The store's record of the timeline that the cluster's backups belong to. A timeline is one incarnation of a cluster,
-// with one history of log entries (see `operations/backup/timelines.ts`).
+// with one history of log entries (see `operations/backup/target/timelines.ts`).
 //
 // A cluster that started empty uses its random UUID as the timeline ID. Any other cluster generates a random ID and
 // replicates it through the log, because nothing in its data is unique: the same backup can be restored twice, and a
@@ -28,7 +28,7 @@ export interface RevisionRaise {
   readonly compacts?: boolean;
 }
 
-/** What a store has gone on from. It outlasts timelines and targets (`operations/backup/check-directory.ts`). */
+/** What a store has gone on from. It outlasts timelines and targets (`operations/backup/runs/check-directory.ts`). */
 export interface Ancestry {
   /** The directories from elsewhere that its runs have begun on. A restored snapshot names only itself, by its hash. */
   readonly seeds?: readonly string[] | undefined;
@@ -42,7 +42,7 @@ export interface TimelineRecord extends Ancestry {
   readonly origin: TimelineOrigin;
   /** The timeline that this one branched from, and the index of the last entry that they share. */
   readonly parent?: { readonly id: string; readonly index: number } | undefined;
-  /** For a store that restores itself, the only run that writes to this timeline (`operations/backup/run-claims.ts`). */
+  /** For a store that restores itself, the only run that writes to this timeline (`operations/backup/runs/run-claims.ts`). */
   readonly run?: string | undefined;
   /** Set by a restore. It has no meaning once the log has an entry. */
   readonly raise?: RevisionRaise | undefined;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterId, crc32Pure, logIndex, memberId, term, utf8 } from '@distrokv/base';
 import { type MemoryFileSystem, createMemoryEnv, silentLogger } from '@distrokv/env';
-import { writeMarker } from '../common/data-files.ts';
+import { writeMarker } from '../common/files/data-files.ts';
 import { RaftLog } from '../consensus/raft-log/raft-log.ts';
 import { segmentPath } from '../consensus/raft-log/recovery.ts';
 import { verifyRaftLog } from './verify-log.ts';

@@ -2,7 +2,7 @@
 import { logIndex } from '@distrokv/base';
 import { type FileSystem, FsError } from '@distrokv/env';
 import type { Fault } from '@distrokv/lsm';
-import { dataPath, hasMarker } from '../common/data-files.ts';
+import { dataPath, hasMarker } from '../common/files/data-files.ts';
 import { UNREADABLE_SECTOR, salvageRaftLog } from '../consensus/raft-log/salvage.ts';
 import { readWitness } from './witness.ts';
 import { FLAG_TERMS } from '../common/terms.ts';

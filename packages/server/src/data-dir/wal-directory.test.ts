@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { createNodeEnv } from '@distrokv/env';
 import { openDataDirectory } from './data-directory.ts';
-import { removeTree, writeFileAtomically } from '../common/files.ts';
+import { removeTree, writeFileAtomically } from '../common/files/files.ts';
 import { finishInstall } from './install.ts';
 
 const { fs } = createNodeEnv();

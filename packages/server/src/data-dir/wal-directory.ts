@@ -2,9 +2,9 @@
 // data directory becomes a link to `raft` in that directory, so other code finds the log at its usual path and later
 // starts do not need the flag.
 import type { FileLock, FileSystem, LockOptions } from '@distrokv/env';
-import { dataPath } from '../common/data-files.ts';
+import { dataPath } from '../common/files/data-files.ts';
 import { ServerError } from '../common/errors.ts';
-import { isDirectory, listDirectory } from '../common/files.ts';
+import { isDirectory, listDirectory } from '../common/files/files.ts';
 import { fenceSegments, isLogFile } from '../consensus/raft-log/recovery.ts';
 import { listContents, withoutConfigured } from './foreign-files.ts';
 

@@ -10,7 +10,7 @@ import { type LogIndex, clusterId, crc32Pure, hexId, memberId, messageOf, utf8 }
 import type { Env, FileSystem, Logger, Timer } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
 import { STATE_KEY, type Store, type StoreState, accessDigest, decodeState } from '@distrokv/mvcc';
-import { hasMarker, readMarker, writeMarker } from '../common/data-files.ts';
+import { hasMarker, readMarker, writeMarker } from '../common/files/data-files.ts';
 import type { LogIdentity } from '../consensus/raft-log/codec.ts';
 import type { RaftLog } from '../consensus/raft-log/raft-log.ts';
 import { type TimelineRecord, timelineOf } from './timeline-record.ts';

@@ -1,8 +1,8 @@
 // `GET /debug/vars`: the Raft status and the file descriptor limit, under the names that etcd uses.
 import { hexId } from '@distrokv/base';
 import type { ServiceContext } from '../api/handlers/context.ts';
-import { isReadMethod, json } from '../common/http-responses.ts';
-import type { HttpHandler } from '../common/http-types.ts';
+import { isReadMethod, json } from '../common/network/http-responses.ts';
+import type { HttpHandler } from '../common/network/http-types.ts';
 
 export function debugVarsHandler({ env, memberId, replica }: ServiceContext): HttpHandler {
   return async (request) => {

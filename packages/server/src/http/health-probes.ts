@@ -3,14 +3,14 @@
 import { messageOf } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServerEvents } from './observability/metrics/server-metrics.ts';
-import type { MaintenanceMetrics } from '../api/handlers/maintenance-metrics.ts';
+import type { MaintenanceMetrics } from '../api/handlers/maintenance/maintenance-metrics.ts';
 import { isPublished } from '../consensus/membership/attributes.ts';
 import { NotReady } from '../consensus/replica/errors.ts';
-import { activeAlarms, describeAlarm, alarmName } from '../api/handlers/alarms.ts';
+import { activeAlarms, describeAlarm, alarmName } from '../api/handlers/maintenance/alarms.ts';
 import type { ServiceContext } from '../api/handlers/context.ts';
-import { ETCD_API_VERSION, STORAGE_VERSION } from '../api/handlers/maintenance.ts';
-import { isReadMethod, json, methodNotAllowed, text } from '../common/http-responses.ts';
-import type { HttpHandler, HttpRequest, HttpResponse } from '../common/http-types.ts';
+import { ETCD_API_VERSION, STORAGE_VERSION } from '../api/handlers/maintenance/maintenance.ts';
+import { isReadMethod, json, methodNotAllowed, text } from '../common/network/http-responses.ts';
+import type { HttpHandler, HttpRequest, HttpResponse } from '../common/network/http-types.ts';
 
 /** Health checks by name. Each returns the reason for its failure, or undefined if it passes. */
 type Checks = Readonly<Record<string, (context: ServiceContext) => Promise<string | undefined>>>;

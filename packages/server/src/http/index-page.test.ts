@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { indexPageHandler } from './index-page.ts';
-import type { HttpRequest, HttpResponse } from '../common/http-types.ts';
+import type { HttpRequest, HttpResponse } from '../common/network/http-types.ts';
 
 test('a browser gets a static page only if the dashboard is disabled', () => {
   const request = { method: 'GET', path: '/', headers: { accept: 'text/html' } } as unknown as HttpRequest;

@@ -1,6 +1,6 @@
 // `GET /`: identifies the server and lists example commands and endpoints, as text, JSON or HTML.
-import { isReadMethod } from '../common/http-responses.ts';
-import type { HttpHandler, HttpRequest } from '../common/http-types.ts';
+import { isReadMethod } from '../common/network/http-responses.ts';
+import type { HttpHandler, HttpRequest } from '../common/network/http-types.ts';
 
 export interface IndexPageOptions {
   /** The member's name. */

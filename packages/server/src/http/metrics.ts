@@ -17,17 +17,17 @@ import { quotaMetrics, quotaUsageMetrics } from './observability/metrics/quota-m
 import { type ServerEvents, serverMetrics } from './observability/metrics/server-metrics.ts';
 import { storeMetrics } from './observability/metrics/store-metrics.ts';
 import { clientMetrics, peerMetrics } from './observability/metrics/traffic-metrics.ts';
-import type { MaintenanceMetrics } from '../api/handlers/maintenance-metrics.ts';
+import type { MaintenanceMetrics } from '../api/handlers/maintenance/maintenance-metrics.ts';
 import type { Compactor } from '../api/tasks/compactor.ts';
 import { type ServiceContext, principalOf } from '../api/handlers/context.ts';
 import { budgetParts } from '../api/handlers/usage/member-usage.ts';
 import type { TrafficService } from '../api/handlers/usage/traffic.ts';
 import type { RangePipeline } from '../api/handlers/read/range-pipeline.ts';
-import type { WatchService } from '../api/handlers/watch.ts';
+import type { WatchService } from '../api/handlers/watch/watch.ts';
 import type { ClientTransport } from '../consensus/peers/transport.ts';
-import { hostnameOf, isFromBrowser, ownHostTest } from '../common/http-host.ts';
-import { isReadMethod, methodNotAllowed } from '../common/http-responses.ts';
-import type { HttpHandler, HttpRequest } from '../common/http-types.ts';
+import { hostnameOf, isFromBrowser, ownHostTest } from '../common/network/http-host.ts';
+import { isReadMethod, methodNotAllowed } from '../common/network/http-responses.ts';
+import type { HttpHandler, HttpRequest } from '../common/network/http-types.ts';
 
 export interface MetricsSources {
   readonly context: ServiceContext;

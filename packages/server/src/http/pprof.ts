@@ -5,8 +5,8 @@ import { GrpcError } from '@distrokv/grpc';
 import type { ProfileKind } from '@distrokv/env';
 import { type ServiceContext, principalOf } from '../api/handlers/context.ts';
 import { credentialsOf } from '../api/auth/http-credentials.ts';
-import { isReadMethod, text } from '../common/http-responses.ts';
-import type { HttpHandler, HttpRequest, HttpResponse } from '../common/http-types.ts';
+import { isReadMethod, text } from '../common/network/http-responses.ts';
+import type { HttpHandler, HttpRequest, HttpResponse } from '../common/network/http-types.ts';
 
 const PATH = '/debug/pprof/';
 const DEFAULT_SECONDS = 30;

@@ -6,7 +6,7 @@ import { utf8 } from '@distrokv/base';
 import type { HttpExchange } from '@distrokv/grpc';
 import { REFUSAL_MARKERS } from '@distrokv/proto';
 import type { SocketStream } from './socket-stream.ts';
-import type { HttpRequest, HttpResponse, LongChunk } from '../common/http-types.ts';
+import type { HttpRequest, HttpResponse, LongChunk } from '../common/network/http-types.ts';
 
 export function headWithoutUpgrade({ method, url, rawHeaders }: IncomingMessage): Buffer {
   const lines = [`${method} ${url} HTTP/1.1`];

@@ -7,7 +7,7 @@ import { healthProbesHandler } from './health-probes.ts';
 import { debugVarsHandler } from './debug-vars.ts';
 import type { StatusReporter } from './dashboard/status-reporter.ts';
 import type { ClientTransport } from '../consensus/peers/transport.ts';
-import type { ClusterService } from '../api/handlers/cluster.ts';
+import type { ClusterService } from '../api/handlers/cluster/cluster.ts';
 
 /** A client transport that serves HTTP. */
 export type HttpTransport = ClientTransport & Required<Pick<ClientTransport, 'addHttp'>>;

@@ -7,7 +7,7 @@ import type { LocalServer } from '@distrokv/grpc';
 import { Gateway } from './gateway/gateway.ts';
 import { canLastIndefinitely, routes } from './gateway/routes.ts';
 import { HttpServer } from './http-server.ts';
-import { text } from '../common/http-responses.ts';
+import { text } from '../common/network/http-responses.ts';
 
 async function connect() {
   const env = createMemoryEnv({ seed: 1 });

@@ -4,7 +4,7 @@ import { seededRandom } from '@distrokv/base';
 import { type MemoryFileSystem, type SimulatedTime, silentLogger } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
 import { type Machine, World, hostConfig, httpStatus } from '@distrokv/sim/world';
-import type { ServerConfig } from '../common/config.ts';
+import type { ServerConfig } from '../common/config/config.ts';
 import type { RunningServer } from '../running-server.ts';
 
 /** Tests store little data, and allocating full-size buffers would dominate the startup time. */

@@ -3,7 +3,7 @@ import { utf8 } from '@distrokv/base';
 import { type Env, silentLogger } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
 import { type Method, etcdserverpb as pb } from '@distrokv/proto';
-import { parseEndpointUrls, parseInitialCluster, serverDefaults } from '../common/config.ts';
+import { parseEndpointUrls, parseInitialCluster, serverDefaults } from '../common/config/config.ts';
 import type { EtcdSource } from '../operations/migration/etcd-source.ts';
 import type { MigrateOptions } from '../operations/migration/migrate.ts';
 import { BackupFixture } from './backup-fixture.ts';

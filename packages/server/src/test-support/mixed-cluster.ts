@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Channel } from '@distrokv/grpc';
 import { type Method, etcdserverpb as pb } from '@distrokv/proto';
-import type { ServerConfig } from '../common/config.ts';
+import type { ServerConfig } from '../common/config/config.ts';
 import type { RunningServer } from '../running-server.ts';
 import { Members } from './members.ts';
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import { MemoryFileSystem } from '@distrokv/env';
-import { dataFilesWhere } from '../common/data-files.ts';
+import { dataFilesWhere } from '../common/files/data-files.ts';
 
 /** These appear even in an empty directory. */
 const SYSTEM_FILES = ['.DS_Store', 'Thumbs.db', 'desktop.ini', 'Icon\r'];

@@ -3,7 +3,7 @@ import type { TestContext } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import type { Channel, ClientStream } from '@distrokv/grpc';
 import { type Method, authpb, etcdserverpb as pb } from '@distrokv/proto';
-import type { ServerConfig } from '../common/config.ts';
+import type { ServerConfig } from '../common/config/config.ts';
 import type { RunningServer } from '../running-server.ts';
 import { type AuditLine, auditLines } from './audit-lines.ts';
 import { Members } from './members.ts';

@@ -4,7 +4,7 @@ import type { Mutation } from './mutation-types.ts';
 export const backupMutations: readonly Mutation[] = [
   {
     name: 'backup: a restore beyond the end or across a gap reports success',
-    file: 'server/dist/operations/backup/restore-plan.js',
+    file: 'server/dist/operations/backup/restore/restore-plan.js',
     find: 'if (restorePoint.allowsIncomplete === true)',
     replace: 'if (true)',
     scenario: 'backup-faults',
@@ -19,7 +19,7 @@ export const backupMutations: readonly Mutation[] = [
   },
   {
     name: 'backup: a write without a revision passes for idleness',
-    file: 'server/dist/operations/backup/unshipped-writes.js',
+    file: 'server/dist/operations/backup/shipping/unshipped-writes.js',
     find: '!entries.every(isTimekeeping)',
     replace: 'false',
     scenario: 'backup-closes',
@@ -35,7 +35,7 @@ export const backupMutations: readonly Mutation[] = [
   },
   {
     name: 'backup: a write is applied without a look at the fence',
-    file: 'server/dist/operations/backup/run.js',
+    file: 'server/dist/operations/backup/runs/run.js',
     find: 'await shipper.shipAhead(index);',
     replace: 'await shipper.shipAhead(index); return true;',
     scenario: 'deployments',
@@ -51,7 +51,7 @@ export const backupMutations: readonly Mutation[] = [
   },
   {
     name: 'backup: a restore overlooks a base backup that has only its link',
-    file: 'server/dist/operations/backup/catalog.js',
+    file: 'server/dist/operations/backup/target/catalog.js',
     find: "file === 'link' && hasGuard",
     replace: 'false',
     scenario: 'deployments',
@@ -59,7 +59,7 @@ export const backupMutations: readonly Mutation[] = [
   },
   {
     name: 'standby: progress is reported before it is durable',
-    file: 'server/dist/operations/backup/follower.js',
+    file: 'server/dist/operations/backup/standby/follower.js',
     find: 'await engine.flush();',
     replace: ';',
     scenario: 'standby',

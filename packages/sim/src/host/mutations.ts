@@ -204,7 +204,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'canceling a watch also cancels watch 0',
-    file: 'server/dist/api/handlers/watch.js',
+    file: 'server/dist/api/handlers/watch/watch.js',
     find: 'watchId: id, canceled: true });',
     replace: 'watchId: id, canceled: true }); if (this.#watches.has(0)) this.#context.store.watches.remove(this.#watches.get(0));',
     ciSeed: 7,
@@ -252,7 +252,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'an election observer sees the current leader and skips earlier ones',
-    file: 'server/dist/api/handlers/wait-queue.js',
+    file: 'server/dist/api/handlers/locks/wait-queue.js',
     find: 'await this.first(at)',
     replace: 'await this.first(0)',
     // With this feature, every plan has clients of the whole API, which include the observers.
@@ -492,7 +492,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'tenants: a revoked watch ends with status OK',
-    file: 'server/dist/api/handlers/watch.js',
+    file: 'server/dist/api/handlers/watch/watch.js',
     find: 'onRevoked: (error) => this.end(error)',
     replace: 'onRevoked: () => this.end()',
     features: ['auth', 'tenants'],
@@ -517,7 +517,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'features: a request takes no token from its rate limit',
-    file: 'server/dist/common/token-bucket.js',
+    file: 'server/dist/common/scheduling/token-bucket.js',
     find: 'this.#tokens -= count;',
     replace: ';',
     features: ['auth', 'rate-limits'],
@@ -567,7 +567,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'periodic sync: the backup gets ahead of the log',
-    file: 'server/dist/operations/backup/log-shipper.js',
+    file: 'server/dist/operations/backup/shipping/log-shipper.js',
     find: 'await log.whenDurable(logIndex(mark.index));',
     replace: '',
     scenario: 'periodic-sync',
@@ -610,7 +610,7 @@ export const mutations: readonly Mutation[] = [
   // --- Bugs that appear only beyond a size or a time (scenarios/thresholds.ts) ---
   {
     name: 'thresholds: renewals wait until a member has caught up after a snapshot',
-    file: 'server/dist/api/handlers/lease.js',
+    file: 'server/dist/api/handlers/lease/lease.js',
     find: 'this.#isTakingOver ? undefined : auth',
     replace: 'auth',
     scenario: 'thresholds',

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fromUtf8, seededRandom } from '@distrokv/base';
 import { type MemoryFileSystem, SimulatedTime, createMemoryEnv, silentLogger } from '@distrokv/env';
-import type { AuditLogConfig } from '../../common/config.ts';
+import type { AuditLogConfig } from '../../common/config/config.ts';
 import { auditLines } from '../../test-support/audit-lines.ts';
 import { AuditLog } from './log.ts';
 import { slowTest } from '../../test-support/tier.ts';
-import { writeFileAtomically } from '../../common/files.ts';
+import { writeFileAtomically } from '../../common/files/files.ts';
 
 const PATH = '/audit/audit-n1.jsonl';
 /** With this, about 900 lines fill a batch. The buffer has two batches. */

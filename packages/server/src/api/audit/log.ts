@@ -12,7 +12,7 @@
 //    lost lines, so the next run begins with a `lost` line that has no number.
 import { assert, messageOf, utf8 } from '@distrokv/base';
 import { type Env, FsError, type Logger, type Timer } from '@distrokv/env';
-import { type AuditLogConfig, type ServerConfig, serverDefaults } from '../../common/config.ts';
+import { type AuditLogConfig, type ServerConfig, serverDefaults } from '../../common/config/config.ts';
 import { isoDate } from '../../common/dates.ts';
 import { ServerError } from '../../common/errors.ts';
 import { type Metric, counter, gauge } from '../../common/metrics-format.ts';

@@ -20,7 +20,7 @@
 // This file assembles the parts for one member.
 import type { Env, Logger } from '@distrokv/env';
 import type { Auth, Store } from '@distrokv/mvcc';
-import { type ServerConfig, serverDefaults } from '../../common/config.ts';
+import { type ServerConfig, serverDefaults } from '../../common/config/config.ts';
 import { serverStopped } from '../../consensus/replica/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import { Authenticator } from './authenticator.ts';

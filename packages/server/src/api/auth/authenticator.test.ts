@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { Auth } from '@distrokv/mvcc';
 import { anonymousCall } from '../../test-support/anonymous-call.ts';
 import { Authenticator } from './authenticator.ts';
-import type { Credentials } from '../../common/credentials.ts';
+import type { Credentials } from '../../common/network/credentials.ts';
 import type { TokenOwner, Tokens } from './tokens.ts';
 
 const OLD = { message: 'etcdserver: revision of auth store is old' };

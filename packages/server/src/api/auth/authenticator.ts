@@ -2,8 +2,8 @@
 import { ApiError, type Auth } from '@distrokv/mvcc';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import type { TokenOwner, Tokens } from './tokens.ts';
-import type { Credentials } from '../../common/credentials.ts';
-import { waitsOutOutage } from '../../common/clients.ts';
+import type { Credentials } from '../../common/network/credentials.ts';
+import { waitsOutOutage } from '../../common/network/clients.ts';
 import { Principal } from './principal.ts';
 
 export interface AuthenticatorOptions {

@@ -1,6 +1,6 @@
 // Extracts the credentials of an HTTP request. Only the token in the Authorization header counts.
-import type { Credentials } from '../../common/credentials.ts';
-import type { HttpRequest } from '../../common/http-types.ts';
+import type { Credentials } from '../../common/network/credentials.ts';
+import type { HttpRequest } from '../../common/network/http-types.ts';
 
 export function credentialsOf({ headers }: HttpRequest): Credentials {
   const { authorization: token } = headers;

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import { type MemoryEnv, createMemoryEnv } from '@distrokv/env';
 import type { Auth } from '@distrokv/mvcc';
-import { type JwtConfig, signMethods } from '../../common/config.ts';
+import { type JwtConfig, signMethods } from '../../common/config/config.ts';
 import { loadJwtTokens } from './jwt.ts';
 import type { Tokens } from './tokens.ts';
 

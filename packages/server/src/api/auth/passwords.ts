@@ -4,7 +4,7 @@ import { fromUtf8, utf8 } from '@distrokv/base';
 import { type Env, type Thread, type Timer, resolveWorkerEntry, startThread } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import { serverStopped } from '../../consensus/replica/errors.ts';
-import { type Outcome, threadCrashed } from '../../common/threads.ts';
+import { type Outcome, threadCrashed } from '../../common/scheduling/threads.ts';
 import type { PasswordWork } from './bcrypt.ts';
 import type { PasswordQueue } from './password-queue.ts';
 

@@ -1,8 +1,8 @@
 // Tests which peer URLs and TLS settings cause the warning about an unprotected peer port.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseEndpointUrls } from '../../common/config.ts';
-import type { TlsConfig } from '../../common/tls-files.ts';
+import { parseEndpointUrls } from '../../common/config/config.ts';
+import type { TlsConfig } from '../../common/network/tls-files.ts';
 import { peerPortWarning } from './peer-port-warning.ts';
 
 test('the warning names each peer URL that accepts clients without a certificate', () => {

@@ -1,7 +1,7 @@
 // Authentication covers only the client port. The peer port serves snapshots and takes Raft messages from every client
 // that it accepts, so without certificates or the peer secret it bypasses users and roles.
-import type { ServerConfig } from '../../common/config.ts';
-import { openPeerUrls, peerSecretFileOf } from '../../common/peer-secret.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
+import { openPeerUrls, peerSecretFileOf } from '../../common/network/peer-secret.ts';
 
 /**
  * Returns the warning that applies while authentication is on and the cluster does not require the peer secret, or

@@ -9,7 +9,7 @@
 // its member lags. A Raft snapshot skips commands, so a call that outlives one is checked before it goes on.
 import { ApiError, type Auth } from '@distrokv/mvcc';
 import type { Authenticator } from './authenticator.ts';
-import type { Credentials } from '../../common/credentials.ts';
+import type { Credentials } from '../../common/network/credentials.ts';
 import { Principal } from './principal.ts';
 import { type Login, isStillValid, loginOf } from './tokens.ts';
 

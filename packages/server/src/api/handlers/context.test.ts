@@ -5,7 +5,7 @@ import { clusterId, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import type { AuthChange } from '@distrokv/mvcc';
 import { etcdserverpb as pb, kvservice } from '@distrokv/proto';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import { stubAuth } from '../../test-support/auth-stub.ts';
 import { anonymousCall } from '../../test-support/anonymous-call.ts';
 import { Replicas } from '../../test-support/replicas.ts';

@@ -8,7 +8,7 @@ import { type AuthChange, type Store, readPut, runSteps } from '@distrokv/mvcc';
 import { etcdserverpb as pb, mvccpb, isCreatedAt } from '@distrokv/proto';
 import { Authenticator } from '../auth/authenticator.ts';
 import type { Tokens } from '../auth/tokens.ts';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import { Replicas } from '../../test-support/replicas.ts';
 import { type ServedKv, servedKv, serviceContext } from '../../test-support/service-context.ts';
 import { stubAuth } from '../../test-support/auth-stub.ts';

@@ -2,7 +2,7 @@
 // handler either reads the local store or proposes a command, and then completes the response.
 import type { Encoded, ServerCall } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { waitsOutOutage } from '../../common/clients.ts';
+import { waitsOutOutage } from '../../common/network/clients.ts';
 import { encodedFrom } from '../audit/outcome.ts';
 import { type ServiceContext, handOver, header, withHeader } from './context.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';

@@ -6,9 +6,9 @@ import { createMemoryEnv } from '@distrokv/env';
 import { type Method, authpb, health, etcdserverpb as pb, quotapb, v3electionpb, v3lockpb } from '@distrokv/proto';
 // Loaded now, because simulated time does not wait for an import.
 import '../auth/bcrypt.ts';
-import { restoreBackup } from '../../operations/backup/point-in-time-restore.ts';
-import { planRestore } from '../../operations/backup/restore-plan.ts';
-import { parseEndpointUrls, parseInitialCluster } from '../../common/config.ts';
+import { restoreBackup } from '../../operations/backup/restore/point-in-time-restore.ts';
+import { planRestore } from '../../operations/backup/restore/restore-plan.ts';
+import { parseEndpointUrls, parseInitialCluster } from '../../common/config/config.ts';
 import { BackupFixture } from '../../test-support/backup-fixture.ts';
 import { MixedCluster } from '../../test-support/mixed-cluster.ts';
 import { slowTest } from '../../test-support/tier.ts';

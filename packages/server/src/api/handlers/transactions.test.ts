@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { fromUtf8, utf8 } from '@distrokv/base';
 import type { Channel } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import { Members } from '../../test-support/members.ts';
 
 async function start(

@@ -11,7 +11,7 @@ import type { Principal } from '../auth/principal.ts';
 import { type Read, type ReadKind, type ReadMemory, growIn } from '../../admission/read-queue.ts';
 import type { ServiceContext } from './context.ts';
 import { kvRows } from '../pipeline/methods.ts';
-import { type NumberedCall, waitsOutOutage } from '../../common/clients.ts';
+import { type NumberedCall, waitsOutOutage } from '../../common/network/clients.ts';
 import { authorize } from '../pipeline/policy.ts';
 import { txnEncodingCost } from './read/encode.ts';
 

@@ -14,13 +14,13 @@ import { ApiError, StaleCallerError, isBorrowed, isReadOnlyTxn, owned } from '@d
 import { type Method, NUMBER_PROBE, NumberedWrite, type Service, acceptingNumbers, etcdserverpb as pb } from '@distrokv/proto';
 import { memoryOfCall } from '../../admission/controller.ts';
 import { failureOf } from '../audit/outcome.ts';
-import type { Credentials } from '../../common/credentials.ts';
+import type { Credentials } from '../../common/network/credentials.ts';
 import type { Principal } from '../auth/principal.ts';
 import { Interrupted, NotReady, afterEffect, noLeader, notSupportedForLearner } from '../../consensus/replica/errors.ts';
 import { type ServiceContext, isReplaced, statusOf } from '../handlers/context.ts';
-import { logInForCall } from '../handlers/login.ts';
+import { logInForCall } from '../handlers/auth/login.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
-import { type NumberedCall, expiryPatienceMs, waitsOutOutage, requiresLeader } from '../../common/clients.ts';
+import { type NumberedCall, expiryPatienceMs, waitsOutOutage, requiresLeader } from '../../common/network/clients.ts';
 import { type Serve, isUnderWay } from './handover.ts';
 import { ForwardedRead, InternalCall, type OuterCall } from './internal-call.ts';
 import { lasting } from './lasting-calls.ts';

@@ -17,7 +17,7 @@ import { defined } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
 import type { GrpcError, ServerCall } from '@distrokv/grpc';
 import { owned } from '@distrokv/mvcc';
-import { requiresLeader } from '../../common/clients.ts';
+import { requiresLeader } from '../../common/network/clients.ts';
 import { Interrupted, NotReady, serverStopped } from '../../consensus/replica/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 

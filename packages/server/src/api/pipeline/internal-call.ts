@@ -3,7 +3,7 @@
 // They are classes because V8 allocates the getter of an object literal in its old generation, where it keeps the
 // whole call alive until a full collection.
 import type { ServerCall } from '@distrokv/grpc';
-import type { Credentials } from '../../common/credentials.ts';
+import type { Credentials } from '../../common/network/credentials.ts';
 
 export type OuterCall = ServerCall & Credentials;
 

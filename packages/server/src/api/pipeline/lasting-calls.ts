@@ -6,7 +6,7 @@
 import { EMPTY, concatBytes, utf8 } from '@distrokv/base';
 import type { GrpcError, ServerCall } from '@distrokv/grpc';
 import { contendersOf } from '@distrokv/proto';
-import type { Credentials } from '../../common/credentials.ts';
+import type { Credentials } from '../../common/network/credentials.ts';
 import { Interrupted } from '../../consensus/replica/errors.ts';
 import type { Principal } from '../auth/principal.ts';
 import type { Requirement, TrackedCall } from '../auth/revocations.ts';

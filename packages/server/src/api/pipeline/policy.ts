@@ -3,7 +3,7 @@ import { prefixEnd } from '@distrokv/base';
 import type { Auth, KeyRange } from '@distrokv/mvcc';
 import type { MessageType, etcdserverpb as pb } from '@distrokv/proto';
 import type { Rule } from '../audit/rules.ts';
-import type { Credentials } from '../../common/credentials.ts';
+import type { Credentials } from '../../common/network/credentials.ts';
 import type { Principal } from '../auth/principal.ts';
 import { type ServiceContext, principalOf } from '../handlers/context.ts';
 

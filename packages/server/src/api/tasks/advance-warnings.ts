@@ -2,7 +2,7 @@
 // They appear in the member's status, and in its log once a day.
 import { Throttle, hexId } from '@distrokv/base';
 import type { Timer } from '@distrokv/env';
-import { expiryWarning } from '../../common/certificate-expiry.ts';
+import { expiryWarning } from '../../common/network/certificate-expiry.ts';
 import type { ServiceContext } from '../handlers/context.ts';
 
 /** As in etcd. */

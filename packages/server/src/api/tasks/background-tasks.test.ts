@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { clusterId, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import { Replicas } from '../../test-support/replicas.ts';
 import { Compactor } from './compactor.ts';
 import type { ServiceContext } from '../handlers/context.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { seededRandom, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import { Members } from '../../test-support/members.ts';
 import { isSampled, slowTest } from '../../test-support/tier.ts';
 

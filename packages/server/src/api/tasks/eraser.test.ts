@@ -4,11 +4,11 @@ import { test } from 'node:test';
 import { hex, seededRandom, utf8 } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
-import { dataFilesWhere } from '../../common/data-files.ts';
-import { isDirectory, writeFileAtomically } from '../../common/files.ts';
-import { Archive } from '../../operations/backup/archive.ts';
-import { type Segment, listAllBaseBackups, scanSegments } from '../../operations/backup/catalog.ts';
-import { timelineIds } from '../../operations/backup/timelines.ts';
+import { dataFilesWhere } from '../../common/files/data-files.ts';
+import { isDirectory, writeFileAtomically } from '../../common/files/files.ts';
+import { Archive } from '../../operations/backup/target/archive.ts';
+import { type Segment, listAllBaseBackups, scanSegments } from '../../operations/backup/target/catalog.ts';
+import { timelineIds } from '../../operations/backup/target/timelines.ts';
 import { BackupFixture } from '../../test-support/backup-fixture.ts';
 
 const { purge: begin, continuePurge } = keyspb.Keys.methods;

@@ -7,8 +7,8 @@
 // Nothing of this is recorded. A member that restarts does it again if the purge still asks for it.
 import { type MemberId, defined, messageOf } from '@distrokv/base';
 import type { peer } from '@distrokv/proto';
-import { type DataFile, dataFilesWhere, dataPath, hasMarker } from '../../common/data-files.ts';
-import { isDirectory, listDirectory } from '../../common/files.ts';
+import { type DataFile, dataFilesWhere, dataPath, hasMarker } from '../../common/files/data-files.ts';
+import { isDirectory, listDirectory } from '../../common/files/files.ts';
 import type { Until } from '../../data-dir/storage/log-truncator.ts';
 import { Principal, ROOT } from '../auth/principal.ts';
 import type { ServiceContext } from '../handlers/context.ts';

@@ -21,7 +21,7 @@
 import { GrpcError } from '@distrokv/grpc';
 import { type ClockReadings, type DueKeys, type KeyRange, MAX_DUE_KEYS, MAX_TICK_MS, type Steps, latin1, msUntil } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';
-import { type Cancellable, runInSlices, schedulerOf } from '../../common/time-slices.ts';
+import { type Cancellable, runInSlices, schedulerOf } from '../../common/scheduling/time-slices.ts';
 import { NotReady, expiryBacklog } from '../../consensus/replica/errors.ts';
 import type { ServiceContext } from '../handlers/context.ts';
 import { ClockDriver } from './clock-driver.ts';

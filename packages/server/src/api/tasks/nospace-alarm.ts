@@ -9,8 +9,8 @@
 import { Throttle } from '@distrokv/base';
 import type { Timer } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import type { DataFile } from '../../common/data-files.ts';
-import { removeIfExists, writeFileAtomically } from '../../common/files.ts';
+import type { DataFile } from '../../common/files/data-files.ts';
+import { removeIfExists, writeFileAtomically } from '../../common/files/files.ts';
 import type { ServiceContext } from '../handlers/context.ts';
 import { capacityWarning, isAtQuota, quotaOf } from '../../data-dir/storage/storage-quota.ts';
 

@@ -20,7 +20,7 @@ import {
   rangeId,
 } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';
-import { schedulerOf } from '../../common/time-slices.ts';
+import { schedulerOf } from '../../common/scheduling/time-slices.ts';
 
 /** This many ranges are remembered while no call waits for them. */
 const MAX_IDLE_SWEEPS = 64;

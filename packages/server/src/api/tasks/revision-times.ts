@@ -6,8 +6,8 @@
 // therefore only delay a compaction. Ages are measured with the monotonic clock. The wall clock measures only the time
 // between two runs, so setting it while the member runs has no effect.
 import { FsError } from '@distrokv/env';
-import type { DataFile } from '../../common/data-files.ts';
-import { textOf, writeFileAtomically } from '../../common/files.ts';
+import type { DataFile } from '../../common/files/data-files.ts';
+import { textOf, writeFileAtomically } from '../../common/files/files.ts';
 import type { ServiceContext } from '../handlers/context.ts';
 
 const FILE: DataFile = 'REVISION_TIMES';

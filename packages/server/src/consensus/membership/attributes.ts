@@ -1,7 +1,7 @@
 // The name and the client URLs that a member publishes in the member list.
 import type { MemberId } from '@distrokv/base';
 import type { Store } from '@distrokv/mvcc';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 
 /** Whether the store lists the member `id` as its `config` describes it. */
 export function isPublished({ members }: Pick<Store, 'members'>, id: MemberId, { name, advertiseClientUrls }: ServerConfig): boolean {

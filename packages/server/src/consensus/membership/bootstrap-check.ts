@@ -21,12 +21,12 @@ import { Backoff, type ClusterId, type MemberId, Throttle, hexId, messageOf } fr
 import type { Env, Logger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import type { Store } from '@distrokv/mvcc';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import { ServerError } from '../../common/errors.ts';
 import { type PeerRejection, type Greeting, type IncarnationRegistry, ANONYMOUS_GREETING } from '../peers/handshake.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { PeerAddress, PeerTransport, Standing } from '../peers/transport.ts';
-import { hasPeerError, peerErrorMarkers } from '../../common/peer-errors.ts';
+import { hasPeerError, peerErrorMarkers } from '../../common/network/peer-errors.ts';
 import { FLAG_TERMS, type Terms } from '../../common/terms.ts';
 
 const INITIAL_BACKOFF_MS = 20;

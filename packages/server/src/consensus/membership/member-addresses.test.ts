@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hexId, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { parseEndpointUrls } from '../../common/config.ts';
+import { parseEndpointUrls } from '../../common/config/config.ts';
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
 import { slowTest } from '../../test-support/tier.ts';

@@ -9,7 +9,7 @@ import { type MemberId, Throttle, hexId } from '@distrokv/base';
 import type { Env, Logger, Timer } from '@distrokv/env';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Configuration } from '@distrokv/raft';
-import { type EndpointUrl, type ServerConfig, parseEndpointUrl } from '../../common/config.ts';
+import { type EndpointUrl, type ServerConfig, parseEndpointUrl } from '../../common/config/config.ts';
 import { targetOf, urlOf } from '../peers/address.ts';
 import type { MovedPeer, PeerAddress, PeerDirectory, PeerTransport } from '../peers/transport.ts';
 import { memberName } from '../replica/membership.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createMemoryEnv } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import { ServerError } from '../../common/errors.ts';
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';

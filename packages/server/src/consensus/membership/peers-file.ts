@@ -3,9 +3,9 @@
 import { type MemberId, messageOf } from '@distrokv/base';
 import { type Env, type FileSystem, FsError, type Logger } from '@distrokv/env';
 import type { Configuration } from '@distrokv/raft';
-import type { ServerConfig } from '../../common/config.ts';
-import type { DataFile } from '../../common/data-files.ts';
-import { textOf, writeFileAtomically } from '../../common/files.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
+import type { DataFile } from '../../common/files/data-files.ts';
+import { textOf, writeFileAtomically } from '../../common/files/files.ts';
 
 const FILE: DataFile = 'PEERS';
 const MAX_BYTES = 1 << 20;

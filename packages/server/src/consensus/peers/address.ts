@@ -1,9 +1,9 @@
 // Converts between peer URLs and dial targets, and opens channels to peers.
 import { type ClientTls, type Env, hostAndPort, socketPathOf } from '@distrokv/env';
 import { type Channel, createChannel } from '@distrokv/grpc';
-import { parseEndpointUrl } from '../../common/config.ts';
+import { parseEndpointUrl } from '../../common/config/config.ts';
 import { SNAPSHOT_WINDOW } from './snapshot-stream.ts';
-import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
+import { peerTimeoutMs } from '../../common/config/peer-timeouts.ts';
 
 const SECURE = 'https://';
 
@@ -38,7 +38,7 @@ export function urlOf(target: string): string {
 export interface DialOptions {
   readonly env: Env;
   readonly maxReceiveBytes?: number;
-  /** Scales the timeouts. See `common/peer-timeouts.ts`. */
+  /** Scales the timeouts. See `common/config/peer-timeouts.ts`. */
   readonly electionMs?: number;
   /** Returns this member's TLS options for https targets. */
   readonly tls: () => Omit<ClientTls, 'protocols'> | undefined;

@@ -5,7 +5,7 @@ import { peer as pb } from '@distrokv/proto';
 import type { PeerAddress, Standing } from './transport.ts';
 import { type DialOptions, dial } from './address.ts';
 import type { PeerAuth } from './peer-auth.ts';
-import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
+import { peerTimeoutMs } from '../../common/config/peer-timeouts.ts';
 
 export const standingToProto: Readonly<Record<Standing, pb.Standing>> = {
   unknown: pb.Standing.UNKNOWN,

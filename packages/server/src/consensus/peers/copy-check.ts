@@ -12,7 +12,7 @@ import { peer as pb } from '@distrokv/proto';
 import { type DialOptions, dial, targetsOf, urlOf } from './address.ts';
 import { formatRejection } from './handshake.ts';
 import type { PeerAuth } from './peer-auth.ts';
-import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
+import { peerTimeoutMs } from '../../common/config/peer-timeouts.ts';
 import { type PeerDirectory, currentTargetsOf } from './transport.ts';
 
 export interface CopyCheckOptions extends DialOptions {

@@ -1,13 +1,13 @@
 // The gRPC implementation of `PeerTransport`: the peer listeners and the outgoing connections to other members.
 import type { Timer } from '@distrokv/env';
-import { PeerSecret } from '../../common/peer-secret.ts';
+import { PeerSecret } from '../../common/network/peer-secret.ts';
 import { PeerAuth } from './peer-auth.ts';
-import { budgetOf } from '../../common/memory-budget.ts';
+import { budgetOf } from '../../common/config/memory-budget.ts';
 import { Peers } from './peers.ts';
 import { SNAPSHOT_WINDOW } from './snapshot-stream.ts';
-import { type ListenerOptions, listenOn, createGrpcServer } from '../../common/listeners.ts';
-import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
-import { TlsFiles } from '../../common/tls-files.ts';
+import { type ListenerOptions, listenOn, createGrpcServer } from '../../common/network/listeners.ts';
+import { peerTimeoutMs } from '../../common/config/peer-timeouts.ts';
+import { TlsFiles } from '../../common/network/tls-files.ts';
 import type { PeerOptions, PeerTransport } from './transport.ts';
 
 /** The allowance for a batch from a peer: appends of up to 1 MiB, and the messages that share their batch. */

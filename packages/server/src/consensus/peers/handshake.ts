@@ -17,9 +17,9 @@
 // saw, and it accepts peers that send no incarnation, as a member does that started on a full disk.
 import { EMPTY, type MemberId, type Random, hex, hexId, memberId } from '@distrokv/base';
 import { type FileSystem, FsError, type Logger } from '@distrokv/env';
-import { type DataFile, readMarker } from '../../common/data-files.ts';
-import { writeFileAtomically } from '../../common/files.ts';
-import { peerErrorMarkers } from '../../common/peer-errors.ts';
+import { type DataFile, readMarker } from '../../common/files/data-files.ts';
+import { writeFileAtomically } from '../../common/files/files.ts';
+import { peerErrorMarkers } from '../../common/network/peer-errors.ts';
 
 const STARTS_FILE: DataFile = 'STARTS';
 

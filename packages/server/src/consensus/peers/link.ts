@@ -8,7 +8,7 @@ import { peer as pb } from '@distrokv/proto';
 import { dial } from './address.ts';
 import type { PeerAuth } from './peer-auth.ts';
 import { EMPTY_BATCH, SilenceDetector, ackIntervalMsOf } from './silence-detector.ts';
-import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
+import { peerTimeoutMs } from '../../common/config/peer-timeouts.ts';
 
 const SILENT_CONNECTION_MESSAGE =
   'the connection went silent although new connections succeed, so it is being replaced: check firewalls and NAT between the members';

@@ -19,7 +19,7 @@ import { toPeerMessage } from './codec.ts';
 import { ControlLink } from './control-link.ts';
 import { TrafficCounters, estimateMessageBytes } from './peer-traffic.ts';
 import { type LinkEvents, type LinkOptions, PeerLink, type PeerStream } from './link.ts';
-import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
+import { peerTimeoutMs } from '../../common/config/peer-timeouts.ts';
 
 /** The size limit of a batch. A larger message is sent in a batch of its own. */
 const BATCH_BYTES = 1 << 20;

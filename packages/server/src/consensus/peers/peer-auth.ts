@@ -18,9 +18,9 @@ import {
   type ServerStream,
 } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
-import type { ServerConfig } from '../../common/config.ts';
-import { NONCE_BYTES, PeerSecret, openPeerUrls } from '../../common/peer-secret.ts';
-import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
+import { NONCE_BYTES, PeerSecret, openPeerUrls } from '../../common/network/peer-secret.ts';
+import { peerTimeoutMs } from '../../common/config/peer-timeouts.ts';
 import { targetsOf } from './address.ts';
 
 /** A ping reveals only the time, and a survey carries its own proof. */

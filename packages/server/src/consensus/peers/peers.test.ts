@@ -7,7 +7,7 @@ import { createChannel, createServer } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { type Greeting, ANONYMOUS_GREETING } from './handshake.ts';
 import { Peers, type PeersOptions } from './peers.ts';
-import { OLDEST_PEER } from '../../common/oldest-peer.ts';
+import { OLDEST_PEER } from '../../common/config/oldest-peer.ts';
 import { anonymousPeerOptions } from '../../test-support/anonymous-peer.ts';
 
 const CLUSTER = 77n;

@@ -14,7 +14,7 @@ import { GrpcError, type Handlers, type Server, type ServerStream } from '@distr
 import { ApiError, OWN_LEVEL } from '@distrokv/mvcc';
 import { peer as pb } from '@distrokv/proto';
 import type { Message } from '@distrokv/raft';
-import { serverDefaults } from '../../common/config.ts';
+import { serverDefaults } from '../../common/config/config.ts';
 import type { PeerSender } from '../replica/options.ts';
 import type { Comparison, MovedPeer, PeerAddress, PeerTraffic, PeerOptions, SnapshotSource, Standing, StateHash } from './transport.ts';
 import { dial, targetsOf } from './address.ts';
@@ -28,9 +28,9 @@ import { estimateMessageBytes } from './peer-traffic.ts';
 import { acknowledgeData } from './silence-detector.ts';
 import { borrowSnapshot, lendSnapshot, offerSnapshot, receiveSnapshot } from './snapshot-stream.ts';
 import { StripedSnapshot } from './striped-snapshot.ts';
-import { checkPeerRelease } from '../../common/oldest-peer.ts';
-import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
-import { hasPeerError, peerErrorMarkers } from '../../common/peer-errors.ts';
+import { checkPeerRelease } from '../../common/config/oldest-peer.ts';
+import { peerTimeoutMs } from '../../common/config/peer-timeouts.ts';
+import { hasPeerError, peerErrorMarkers } from '../../common/network/peer-errors.ts';
 
 export const FORMAT_VERSION = 1;
 /**

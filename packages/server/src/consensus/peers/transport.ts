@@ -5,9 +5,9 @@ import type { ClusterId, Histogram, LogIndex, MemberId } from '@distrokv/base';
 import type { Channel, ConnectionHold, Server, ServerCounts } from '@distrokv/grpc';
 import type { peer as pb } from '@distrokv/proto';
 import type { Message } from '@distrokv/raft';
-import type { ExpiringFile } from '../../common/certificate-expiry.ts';
+import type { ExpiringFile } from '../../common/network/certificate-expiry.ts';
 import type { CallLatency } from '../../common/call-latency.ts';
-import type { HttpHandler, HttpObserver } from '../../common/http-types.ts';
+import type { HttpHandler, HttpObserver } from '../../common/network/http-types.ts';
 import type { PeerRejection, Greeting } from './handshake.ts';
 import type { PeerSender } from '../replica/options.ts';
 

@@ -16,7 +16,7 @@ import {
   syncDirectoryOrFail,
 } from '@distrokv/log-file';
 import { DamageError, ServerError } from '../../common/errors.ts';
-import { listDirectory } from '../../common/files.ts';
+import { listDirectory } from '../../common/files/files.ts';
 import { SECTOR_BYTES, isReadError, readAroundBadSectors } from './bad-sectors.ts';
 import { type BatchRecord, type LogIdentity, type LogRecord, type SegmentHeader, decodeRecord, encodeHeader } from './codec.ts';
 import type { LogState } from './log-state.ts';

@@ -5,7 +5,7 @@ import type { FileSystem } from '@distrokv/env';
 import { HEADER_BYTES, RECORD_HEADER_BYTES, LsmError, recordAt, salvageHeaderless, salvageLog, areZeros } from '@distrokv/log-file';
 import type { Entry, HardState } from '@distrokv/raft';
 import { ServerError } from '../../common/errors.ts';
-import { listDirectory } from '../../common/files.ts';
+import { listDirectory } from '../../common/files/files.ts';
 import { SECTOR_BYTES, readAroundBadSectors } from './bad-sectors.ts';
 import { type LogIdentity, type LogRecord, decodeRecord } from './codec.ts';
 import { MISSING_SEGMENT, RAFT_LOG, hasSegment, segmentPath, sequencesIn } from './recovery.ts';

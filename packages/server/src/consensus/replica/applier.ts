@@ -15,7 +15,7 @@ import {
   isSteps,
 } from '@distrokv/mvcc';
 import type { Entry } from '@distrokv/raft';
-import { SLICE_MS, runInSlices } from '../../common/time-slices.ts';
+import { SLICE_MS, runInSlices } from '../../common/scheduling/time-slices.ts';
 import { applyConfiguration } from './membership.ts';
 import { ProposalReader } from './proposal-codec.ts';
 import type { Proposals } from './proposals.ts';

@@ -6,7 +6,7 @@ import { fromUtf8 } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
 import { type Unguarded, OWN_LEVEL, commands } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { OLDEST_PEER } from '../../common/oldest-peer.ts';
+import { OLDEST_PEER } from '../../common/config/oldest-peer.ts';
 import { openDataDirectory } from '../../data-dir/data-directory.ts';
 import { Replicas } from '../../test-support/replicas.ts';
 

@@ -10,7 +10,7 @@ import { type MemberId, RELEASE, isEarlierRelease } from '@distrokv/base';
 import type { Logger } from '@distrokv/env';
 import { LEVEL, OWN_LEVEL, type Store } from '@distrokv/mvcc';
 import type { Configuration } from '@distrokv/raft';
-import { OLDEST_PEER } from '../../common/oldest-peer.ts';
+import { OLDEST_PEER } from '../../common/config/oldest-peer.ts';
 import { MemberNotConnected, featureLevelHeld, olderMember } from './errors.ts';
 import { memberName } from './membership.ts';
 import type { ReplicaOptions } from './options.ts';

@@ -3,8 +3,8 @@ import type { MemberId } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import type { Command, Store } from '@distrokv/mvcc';
 import type { Configuration, Entry, Message } from '@distrokv/raft';
-import type { ServerConfig } from '../../common/config.ts';
-import type { StallDetector } from '../../common/event-loop-stalls.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
+import type { StallDetector } from '../../common/scheduling/event-loop-stalls.ts';
 import type { RaftLog } from '../raft-log/raft-log.ts';
 
 /**

@@ -1,7 +1,7 @@
 // Turns commands into log commands that every member understands. The member's own commands and those of administrators
 // are proposed from here. Those of other clients first pass admission (`admission/client-writes.ts`).
 import { ApiError, type Caller, type CommandResult, LogCommand, type Unguarded, Unfinished, definitionOf } from '@distrokv/mvcc';
-import { runInSlices } from '../../common/time-slices.ts';
+import { runInSlices } from '../../common/scheduling/time-slices.ts';
 import { MemberNotConnected } from './errors.ts';
 import type { FeatureLevels } from './feature-levels.ts';
 import { IndexCheck } from './index-check.ts';

@@ -16,7 +16,7 @@ import {
   v3electionpb,
   v3lockpb,
 } from '@distrokv/proto';
-import { type ServerConfig, parseEndpointUrls } from '../../common/config.ts';
+import { type ServerConfig, parseEndpointUrls } from '../../common/config/config.ts';
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
 import { slowTest } from '../../test-support/tier.ts';

@@ -21,9 +21,9 @@ import { type Env, type File, type Logger, Pacer, type Timer } from '@distrokv/e
 import { GrpcError } from '@distrokv/grpc';
 import { type Engine, isStoreFile } from '@distrokv/lsm';
 import type { Store } from '@distrokv/mvcc';
-import { isUnreadableTable } from '../../common/corruption.ts';
+import { isUnreadableTable } from '../../common/files/corruption.ts';
 import type { LentSnapshot, SnapshotFile, SnapshotSource } from '../peers/transport.ts';
-import { discardCheckpoint } from '../../common/files.ts';
+import { discardCheckpoint } from '../../common/files/files.ts';
 import type { RaftLog } from '../raft-log/raft-log.ts';
 
 /** How long a checkpoint is kept after its last use, so that an interrupted transfer can resume. */

@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { defined, seededRandom, utf8 } from '@distrokv/base';
 import { type MemoryFileSystem, createMemoryEnv } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import { prepareRepair } from '../../operations/recovery/offline-repair.ts';
 import { Members } from '../../test-support/members.ts';
 import { slowTest } from '../../test-support/tier.ts';

@@ -3,7 +3,7 @@
 // with the wrong settings. For example, three directories restored without `--initial-cluster` would start as three
 // separate clusters that all look healthy.
 import type { Store } from '@distrokv/mvcc';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import { ServerError } from '../../common/errors.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import { type Wording, word } from '../../common/terms.ts';

@@ -1,7 +1,7 @@
 // The storage quota. A request that adds data is rejected on arrival, before it takes space in the Raft log, if this
 // member's disk is full, if the store would exceed the quota, or if any member has a NOSPACE alarm.
 import type { Store } from '@distrokv/mvcc';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import type { DiskSpace } from './disk-space.ts';
 
 /**

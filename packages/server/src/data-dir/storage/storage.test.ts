@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { logIndex, seededRandom, term, utf8 } from '@distrokv/base';
 import { type Env, createMemoryEnv, createNodeEnv, silentLogger } from '@distrokv/env';
-import { type ServerConfig, parseEndpointUrl, serverDefaults } from '../../common/config.ts';
+import { type ServerConfig, parseEndpointUrl, serverDefaults } from '../../common/config/config.ts';
 import { bootstrapOf } from '../identity.ts';
 import { type Storage, openStorage } from './storage.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { HttpRequest } from '../../common/http-types.ts';
-import { parseEndpointUrls } from '../../common/config.ts';
+import type { HttpRequest } from '../../common/network/http-types.ts';
+import { parseEndpointUrls } from '../../common/config/config.ts';
 import { AccessGuard } from './access-guard.ts';
 
 function requestFrom(peer: string, host: string, headers: Record<string, string> = {}): HttpRequest {

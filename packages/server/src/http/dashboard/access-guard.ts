@@ -2,10 +2,10 @@
 //
 // A malicious web page can reach a server on the user's machine by pointing its own host name at that machine (DNS
 // rebinding). The Host header must therefore be an IP address, localhost or a known name.
-import { hostnameOf, ownHostTest } from '../../common/http-host.ts';
-import { text } from '../../common/http-responses.ts';
-import type { HttpRequest, HttpResponse } from '../../common/http-types.ts';
-import type { DashboardAccess } from '../../common/config.ts';
+import { hostnameOf, ownHostTest } from '../../common/network/http-host.ts';
+import { text } from '../../common/network/http-responses.ts';
+import type { HttpRequest, HttpResponse } from '../../common/network/http-types.ts';
+import type { DashboardAccess } from '../../common/config/config.ts';
 import { READ_ONLY_HEADER } from './read-only.ts';
 
 /** Proxies add these headers. If one is present, the connection's address is not the client's. */

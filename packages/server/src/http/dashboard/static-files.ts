@@ -1,7 +1,7 @@
 // Serves the dashboard's static files. They come from `@distrokv/dashboard`, which is loaded on first use. The UI
 // fetches nothing from other origins, and a Content Security Policy enforces that.
-import { text } from '../../common/http-responses.ts';
-import type { HttpResponse } from '../../common/http-types.ts';
+import { text } from '../../common/network/http-responses.ts';
+import type { HttpResponse } from '../../common/network/http-types.ts';
 
 const policy = [
   "default-src 'none'",

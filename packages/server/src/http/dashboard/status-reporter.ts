@@ -11,7 +11,7 @@ import { EMPTY } from '@distrokv/base';
 import type { peer as pb } from '@distrokv/proto';
 import type { Sample } from '@distrokv/pictures';
 import type { ServiceContext } from '../../api/handlers/context.ts';
-import { problemsOf, unreachablePeers } from '../../api/handlers/problems.ts';
+import { problemsOf, unreachablePeers } from '../../api/handlers/maintenance/problems.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import { encodeActivity } from './merge-samples.ts';
 

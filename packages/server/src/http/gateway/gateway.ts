@@ -10,10 +10,10 @@
 import type { Env } from '@distrokv/env';
 import { GrpcError, type LocalCall, type LocalServer, StatusCode } from '@distrokv/grpc';
 import { latin1 } from '@distrokv/mvcc';
-import { needsBrokenConnection } from '../../common/clients.ts';
-import { brokenBody } from '../../common/http-responses.ts';
-import type { HttpHandler, HttpRequest, HttpResponse } from '../../common/http-types.ts';
-import { runInSlices } from '../../common/time-slices.ts';
+import { needsBrokenConnection } from '../../common/network/clients.ts';
+import { brokenBody } from '../../common/network/http-responses.ts';
+import type { HttpHandler, HttpRequest, HttpResponse } from '../../common/network/http-types.ts';
+import { runInSlices } from '../../common/scheduling/time-slices.ts';
 import { JsonToWire } from './json-to-wire.ts';
 import { checkValueCount, skipSpace } from './json-syntax.ts';
 import { metadataOf, userAgentOf } from './metadata.ts';

@@ -3,8 +3,8 @@
 // The first part has the response's plain fields, and each of the others has elements of the same repeated field. Every
 // part is a valid message, so it is transcoded like one, and the texts are spliced.
 import type { MessageParts } from '@distrokv/grpc';
-import { BrokenConnection } from '../../common/http-responses.ts';
-import type { LongChunk } from '../../common/http-types.ts';
+import { BrokenConnection } from '../../common/network/http-responses.ts';
+import type { LongChunk } from '../../common/network/http-types.ts';
 
 const OPENING = '{"result":{';
 const CLOSING = '}}\n';

@@ -1,5 +1,5 @@
 // Maps HTTP headers to gRPC metadata, as etcd's gateway does.
-import type { HttpRequest } from '../../common/http-types.ts';
+import type { HttpRequest } from '../../common/network/http-types.ts';
 
 /** A header with this prefix becomes metadata under the rest of its name. */
 const METADATA_PREFIX = 'grpc-metadata-';

@@ -1,7 +1,7 @@
 // Adapts a gRPC call to the gateway's streams. Requests go in one at a time, and each response comes out as a separate
 // JSON text. Both directions have backpressure.
 import type { GrpcError, LocalCall, LocalCaller, LocalServer, MessageParts } from '@distrokv/grpc';
-import type { LongChunk } from '../../common/http-types.ts';
+import type { LongChunk } from '../../common/network/http-types.ts';
 import { longResponse } from './long-response.ts';
 
 /** The handler is paused while this many characters of responses are queued. */

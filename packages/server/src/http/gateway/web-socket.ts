@@ -4,7 +4,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
-import type { HttpRequest, LongChunk } from '../../common/http-types.ts';
+import type { HttpRequest, LongChunk } from '../../common/network/http-types.ts';
 import type { Gateway } from './gateway.ts';
 import { metadataOf } from './metadata.ts';
 

@@ -2,8 +2,8 @@
 import { EMPTY, hex } from '@distrokv/base';
 import type { VersionedEntry } from '@distrokv/lsm';
 import { StoreLoader, netChanges, recordBytes } from '@distrokv/mvcc';
-import { dataPath } from '../../common/data-files.ts';
-import { removeTree } from '../../common/files.ts';
+import { dataPath } from '../../common/files/data-files.ts';
+import { removeTree } from '../../common/files/files.ts';
 import { raiseOf, restoredTimeline } from '../../data-dir/new-history.ts';
 import { ExternalSorter } from './external-sorter.ts';
 import { type InitialClusterState, type NewMemberOptions, type Restored, createMemberDirectory } from '../../data-dir/new-member.ts';

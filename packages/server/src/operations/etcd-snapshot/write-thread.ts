@@ -1,6 +1,6 @@
 // Writes an etcd snapshot on a dedicated worker thread, which exits afterward.
 import { type FileSystem, resolveWorkerEntry } from '@distrokv/env';
-import { runInThread } from '../../common/threads.ts';
+import { runInThread } from '../../common/scheduling/threads.ts';
 import type { WriteEtcdSnapshotOptions } from './write.ts';
 
 export type SnapshotJob = Pick<WriteEtcdSnapshotOptions, 'checkpoint' | 'path' | 'sortBytes'>;

@@ -1,6 +1,6 @@
 // Entry point of the worker thread that writes an etcd snapshot.
 import { FileWatch, createNodeEnv, lowerThreadPriority } from '@distrokv/env';
-import { NICE_INCREMENT, serveRequests } from '../../common/thread-entry.ts';
+import { NICE_INCREMENT, serveRequests } from '../../common/scheduling/thread-entry.ts';
 import type { SnapshotJob } from './write-thread.ts';
 import { createFreeSpaceGuard } from './free-space-guard.ts';
 import { writeEtcdSnapshot } from './write.ts';

@@ -20,7 +20,7 @@ import {
 } from '@distrokv/mvcc';
 import { authpb, leasepb, mvccpb, quotapb } from '@distrokv/proto';
 import { BoltWriter, needsOwnLeaf } from './bolt/writer.ts';
-import { removeIfExists } from '../../common/files.ts';
+import { removeIfExists } from '../../common/files/files.ts';
 import {
   AUTH_ENABLED,
   AUTH_REVISION,

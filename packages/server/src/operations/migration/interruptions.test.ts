@@ -10,7 +10,7 @@ import { seededRandom, utf8 } from '@distrokv/base';
 import { type Env, MemoryFileSystem } from '@distrokv/env';
 import { FollowedStore, checkState, runSteps } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { parseInitialCluster } from '../../common/config.ts';
+import { parseInitialCluster } from '../../common/config/config.ts';
 import { hasStartedBefore } from '../../data-dir/data-directory.ts';
 import { withEngine } from '../../data-dir/offline-engine.ts';
 import type { BackupFixture } from '../../test-support/backup-fixture.ts';

@@ -17,9 +17,9 @@
 import { clusterId, hexId, logIndex, memberId, messageOf } from '@distrokv/base';
 import type { Env, FileSystem } from '@distrokv/env';
 import { verifyStore } from '@distrokv/lsm';
-import type { ServerConfig } from '../../common/config.ts';
-import { damagedPart, isUnreadableTable } from '../../common/corruption.ts';
-import { REPAIRED_PREFIX, dataPath, hasMarker, readMarker, removeMarkers, writeMarker } from '../../common/data-files.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
+import { damagedPart, isUnreadableTable } from '../../common/files/corruption.ts';
+import { REPAIRED_PREFIX, dataPath, hasMarker, readMarker, removeMarkers, writeMarker } from '../../common/files/data-files.ts';
 import { DamageError, ServerError, messageIn } from '../../common/errors.ts';
 import type { CheckedStore } from '../../data-dir/check-store.ts';
 import { openDataDirectory } from '../../data-dir/data-directory.ts';

@@ -11,8 +11,8 @@ import { OWN_LEVEL, type Steps, type Store } from '@distrokv/mvcc';
 import { DamageError } from '../../common/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import type { Comparison, PeerTransport, StateHash } from '../../consensus/peers/transport.ts';
-import { SLICE_MS } from '../../common/time-slices.ts';
-import { damagedPart } from '../../common/corruption.ts';
+import { SLICE_MS } from '../../common/scheduling/time-slices.ts';
+import { damagedPart } from '../../common/files/corruption.ts';
 import { unversionedHashDiffers, findMajority, findUnversionedMajority } from './hash-majority.ts';
 
 /** Hashing is throttled: each time slice of work is followed by a pause. */

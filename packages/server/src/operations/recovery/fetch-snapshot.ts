@@ -4,12 +4,12 @@ import { EMPTY } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import { OWN_LEVEL } from '@distrokv/mvcc';
-import type { ServerConfig } from '../../common/config.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import { dial } from '../../consensus/peers/address.ts';
 import { callerAuth } from '../../consensus/peers/peer-auth.ts';
 import { FORMAT_VERSION } from '../../consensus/peers/peers.ts';
 import { borrowSnapshot } from '../../consensus/peers/snapshot-stream.ts';
-import { TlsFiles } from '../../common/tls-files.ts';
+import { TlsFiles } from '../../common/network/tls-files.ts';
 import type { Borrow } from '../../consensus/peers/transport.ts';
 
 export function createSnapshotFetcher({ env, config }: { readonly env: Env; readonly config: ServerConfig }): Borrow {

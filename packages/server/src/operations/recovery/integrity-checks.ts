@@ -3,7 +3,7 @@
 // (`consistency-check.ts`). This class also keeps the PEERS file current, which recovery needs to find the peers.
 import { type LogIndex, logIndex } from '@distrokv/base';
 import type { Configuration } from '@distrokv/raft';
-import { type ServerConfig, serverDefaults } from '../../common/config.ts';
+import { type ServerConfig, serverDefaults } from '../../common/config/config.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import type { SnapshotReceiver } from '../../data-dir/snapshot/receiver.ts';

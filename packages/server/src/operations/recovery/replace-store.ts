@@ -6,8 +6,8 @@
 import { type LogIndex, messageOf } from '@distrokv/base';
 import { type Env, FsError, type Logger } from '@distrokv/env';
 import { LsmError } from '@distrokv/lsm';
-import type { ServerConfig } from '../../common/config.ts';
-import { hasMarker } from '../../common/data-files.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
+import { hasMarker } from '../../common/files/data-files.ts';
 import { type DamageError, ServerError, messageIn } from '../../common/errors.ts';
 import type { CheckedStore } from '../../data-dir/check-store.ts';
 import { type Installation, commitInstall } from '../../data-dir/install.ts';

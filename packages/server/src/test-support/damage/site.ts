@@ -3,9 +3,9 @@ import { messageOf, seededRandom, utf8 } from '@distrokv/base';
 import { type Env, MemoryFileSystem, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { type Method, etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import { type Machine, World, hostConfig, withPeerSecret } from '@distrokv/sim/world';
-import { DirectoryBackupTarget } from '../../operations/backup/directory-target.ts';
-import type { BackupPlace } from '../../common/backup-target.ts';
-import type { ServerConfig } from '../../common/config.ts';
+import { DirectoryBackupTarget } from '../../operations/backup/target/directory-target.ts';
+import type { BackupPlace } from '../../common/files/backup-target.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
 import type { RunningServer } from '../../running-server.ts';
 
 export const DATA = '/data';

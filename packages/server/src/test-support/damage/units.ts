@@ -6,8 +6,8 @@ import { type MemoryFileSystem, SimulatedTime, createMemoryEnv } from '@distrokv
 import { HEADER_BYTES, RECORD_HEADER_BYTES, salvageLog } from '@distrokv/log-file';
 import { dumpFile } from '@distrokv/lsm';
 import { type PartName, partsIn, storeKeyspaces } from '@distrokv/mvcc';
-import { DATA_FILES, type DataFile, dataFilesWhere, dataPath, writeMarker } from '../../common/data-files.ts';
-import { removeTree } from '../../common/files.ts';
+import { DATA_FILES, type DataFile, dataFilesWhere, dataPath, writeMarker } from '../../common/files/data-files.ts';
+import { removeTree } from '../../common/files/files.ts';
 import { SECTOR_BYTES } from '../../consensus/raft-log/bad-sectors.ts';
 import { RAFT_LOG } from '../../consensus/raft-log/recovery.ts';
 import { withEngine } from '../../data-dir/offline-engine.ts';

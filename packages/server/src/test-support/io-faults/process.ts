@@ -13,9 +13,9 @@ import {
 } from '@distrokv/env';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import { hostConfig, SECRET, SECRET_FILE, withFiles } from '@distrokv/sim/world';
-import type { BackupPlace } from '../../common/backup-target.ts';
-import type { ServerConfig } from '../../common/config.ts';
-import { DirectoryBackupTarget } from '../../operations/backup/directory-target.ts';
+import type { BackupPlace } from '../../common/files/backup-target.ts';
+import type { ServerConfig } from '../../common/config/config.ts';
+import { DirectoryBackupTarget } from '../../operations/backup/target/directory-target.ts';
 import type { OwnServer } from '../../running-server.ts';
 import { startServer } from '../../start.ts';
 import { type NetworkHook, withNetworkFaults } from './network.ts';

@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import type { Channel, GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb, usage } from '@distrokv/proto';
-import { DEFAULT_MEMORY_BYTES, LEAST_MEMORY_BYTES, budgetOf } from '../../../common/memory-budget.ts';
+import { DEFAULT_MEMORY_BYTES, LEAST_MEMORY_BYTES, budgetOf } from '../../../common/config/memory-budget.ts';
 import { Members } from '../../../test-support/members.ts';
 
 const { put, range, compact, deleteRange } = pb.KV.methods;

@@ -3,8 +3,8 @@
 import { RELEASE } from '@distrokv/base';
 import type { ProcessUsage } from '@distrokv/env';
 import type { usage as pb } from '@distrokv/proto';
-import { budgetOf, engineMemoryUsage } from '../../../common/memory-budget.ts';
-import { backupModeOf } from '../../../common/backup-target.ts';
+import { budgetOf, engineMemoryUsage } from '../../../common/config/memory-budget.ts';
+import { backupModeOf } from '../../../common/files/backup-target.ts';
 import { timelineIdOf } from '../../../data-dir/timeline-record.ts';
 import { type ServiceContext, header } from '../context.ts';
 import { quotaOf } from '../../../data-dir/storage/storage-quota.ts';

@@ -5,7 +5,7 @@
 // request instead (mvcc's prefix-usage.ts), and a measurement is shared for a while.
 import { EMPTY } from '@distrokv/base';
 import type { UsageByFolder } from '@distrokv/mvcc';
-import { runInSlices } from '../../../common/time-slices.ts';
+import { runInSlices } from '../../../common/scheduling/time-slices.ts';
 import type { ServiceContext } from '../context.ts';
 
 /** The number of top-level folders that are reported by name. */

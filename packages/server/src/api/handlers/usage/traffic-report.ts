@@ -3,7 +3,7 @@
 import { EMPTY, equalRanges } from '@distrokv/base';
 import { folderLength } from '@distrokv/mvcc';
 import { usage as pb } from '@distrokv/proto';
-import { hostnameOf } from '../../../common/http-host.ts';
+import { hostnameOf } from '../../../common/network/http-host.ts';
 import { BYTES_PER_REQUEST, TRAFFIC_WINDOW_MS, type TrafficSample } from './traffic-sampler.ts';
 
 type Counts = { -readonly [Field in keyof pb.TrafficCounts]: number };

@@ -1,6 +1,6 @@
 // Metrics of the storage engine: SSTables, memory, and whether LSM compaction keeps up with writes.
 import type { EngineStats } from '@distrokv/lsm';
-import { engineMemoryUsage } from '../../../common/memory-budget.ts';
+import { engineMemoryUsage } from '../../../common/config/memory-budget.ts';
 import { type Metric, counter, gauge } from '../../../common/metrics-format.ts';
 
 export function* engineMetrics(stats: EngineStats): Iterable<Metric> {

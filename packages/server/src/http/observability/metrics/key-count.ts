@@ -3,7 +3,7 @@
 import type { Env } from '@distrokv/env';
 import { type Steps, type Store } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { runInSlices } from '../../../common/time-slices.ts';
+import { runInSlices } from '../../../common/scheduling/time-slices.ts';
 
 /** How long a scrape waits for the initial count. On a large store, the metric appears in a later scrape. */
 const INITIAL_COUNT_WAIT_MS = 200;

@@ -3,15 +3,15 @@
 import { hexId } from '@distrokv/base';
 import { PROBLEM_TABLE } from '@distrokv/pictures';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import type { ContinuousBackup } from '../../../operations/backup/continuous-backup.ts';
-import { expiryWarning } from '../../../common/certificate-expiry.ts';
+import type { ContinuousBackup } from '../../../operations/backup/shipping/continuous-backup.ts';
+import { expiryWarning } from '../../../common/network/certificate-expiry.ts';
 import { PROBLEMS } from '../../../consensus/replica/fitness.ts';
-import { activeAlarms, alarmName } from '../../../api/handlers/alarms.ts';
+import { activeAlarms, alarmName } from '../../../api/handlers/maintenance/alarms.ts';
 import type { MembershipStatus } from '../../../consensus/membership/manager.ts';
 import type { ServiceContext } from '../../../api/handlers/context.ts';
-import { problemsOf } from '../../../api/handlers/problems.ts';
+import { problemsOf } from '../../../api/handlers/maintenance/problems.ts';
 import { quotaOf } from '../../../data-dir/storage/storage-quota.ts';
-import { ETCD_API_VERSION, STORAGE_VERSION } from '../../../api/handlers/maintenance.ts';
+import { ETCD_API_VERSION, STORAGE_VERSION } from '../../../api/handlers/maintenance/maintenance.ts';
 import { type Metric, type Sample, counter, gauge, histogram } from '../../../common/metrics-format.ts';
 
 /** Event counts that cannot be derived from the member's state at scrape time. */

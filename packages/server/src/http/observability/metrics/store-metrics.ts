@@ -2,7 +2,7 @@
 import type { Store } from '@distrokv/mvcc';
 import type { Compactor } from '../../../api/tasks/compactor.ts';
 import type { RangePipeline } from '../../../api/handlers/read/range-pipeline.ts';
-import type { WatchService } from '../../../api/handlers/watch.ts';
+import type { WatchService } from '../../../api/handlers/watch/watch.ts';
 import { type Metric, counter, gauge, histogram } from '../../../common/metrics-format.ts';
 
 export interface StoreSources {

@@ -5,7 +5,7 @@ import { Throttle, messageOf } from '@distrokv/base';
 import type { Env, Logger, Timer } from '@distrokv/env';
 import { type Channel, type EndedCall, createChannel } from '@distrokv/grpc';
 import { type Span, exportMethod, exportRequest } from './otlp.ts';
-import type { TracingConfig } from '../../../common/config.ts';
+import type { TracingConfig } from '../../../common/config/config.ts';
 
 const EXPORT_INTERVAL_MS = 5000;
 const EXPORT_TIMEOUT_MS = 10_000;
