@@ -140,7 +140,7 @@ export async function main([name, ...args]) {
 
 /** Runs the `distrokv` CLI as a child process. Once it has loaded its code, it stops when this one exits, even after SIGKILL. */
 async function runCli({ root }, args) {
-  propagateExit(await run(process.execPath, [`${root}/packages/distrokv/bin/distrokv.mjs`, ...args], { stopsWithParent: true }));
+  propagateExit(await run(process.execPath, [`${root}/packages/cli/bin/distrokv.mjs`, ...args], { stopsWithParent: true }));
 }
 
 async function runScript({ root }, script, args, options = {}) {

@@ -2,7 +2,7 @@
 //
 // - A package imports its own files by relative path, and the dependencies in its package.json by name.
 // - Its tests may also import every package below it, and the development dependencies of the repository.
-// - `server` and `distrokv` import the simulator only through its light entry points, and only from certain files.
+// - `server`, `distrokv` and `cli` import the simulator only through its light entry points, and only from certain files.
 // - Inside `lsm`, `kv` and `server`, a folder imports only from lower layers.
 // - No file imports itself through other files.
 //
@@ -87,6 +87,7 @@ const SIMULATOR = /^@distrokv\/sim(\/|$)/;
 const simulatorEntriesByPackage = {
   '@distrokv/server': { '@distrokv/sim/world': isTest },
   distrokv: { '@distrokv/sim/world': isTest, '@distrokv/sim/cluster': (file) => isTest(file) || dirname(file) === 'testing' },
+  '@distrokv/cli': { '@distrokv/sim/world': isTest },
 };
 
 /** Returns one line for each violation, starting with the path of the file. */

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
 import { parseArgs } from 'node:util';
-import { table } from '../../packages/distrokv/dist/test-support/markdown-table.js';
+import { table } from '../../packages/cli/dist/test-support/markdown-table.js';
 import { debian, previousRelease, programs, slimDebian } from './downloads.mjs';
 import { hasKvm } from './guest.mjs';
 import { root, work } from './host.mjs';

@@ -35,9 +35,9 @@ const chunks = {
     ...except(within('proto/generated', ['descriptors', ...memberProtocols])),
   ],
   commands: [
-    ...within('distrokv/cli', ['program', 'process-host', 'runtime/gc-flags', 'runtime/gc-scheduler', 'kv/kv', 'kv/lease-id']),
-    ...within('distrokv/cli', ['host', 'integer', 'ports', 'dns-search', 'client/variables', 'output/record', 'output/simple']),
-    'distrokv/program-file',
+    ...within('cli', ['program', 'process-host', 'runtime/gc-flags', 'runtime/gc-scheduler', 'kv/kv', 'kv/lease-id']),
+    ...within('cli', ['host', 'integer', 'ports', 'dns-search', 'client/variables', 'output/record', 'output/simple']),
+    'cli/program-file',
   ],
   pictures: ['pictures'],
   dashboard: ['dashboard'],

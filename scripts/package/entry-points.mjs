@@ -18,8 +18,8 @@ export const libraryEntries = {
 
 /** The modules that `bin/distrokv.mjs` loads. */
 export const cliEntries = {
-  main: 'packages/distrokv/dist/cli/main.js',
-  'runtime-flags': 'packages/distrokv/dist/cli/runtime/runtime-flags.js',
+  main: 'packages/cli/dist/main.js',
+  'runtime-flags': 'packages/cli/dist/runtime/runtime-flags.js',
 };
 
 /** Worker thread entry points. Each must be a separate file, which is looked up beside the code that starts it. */

@@ -15,7 +15,7 @@ import { waitUntil } from '../support/wait.ts';
 
 type Variables = Readonly<Record<string, string>>;
 
-const { openTarget } = (await import(pathToFileURL(path.join(repository, 'packages/distrokv/dist/cli/backup/open-target.js')).href)) as {
+const { openTarget } = (await import(pathToFileURL(path.join(repository, 'packages/cli/dist/backup/open-target.js')).href)) as {
   readonly openTarget: (url: string, variables: Variables) => BackupPlace;
 };
 

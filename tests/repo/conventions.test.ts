@@ -29,12 +29,14 @@ const allowedDependencies: Readonly<Record<string, readonly string[]>> = {
   kv: ['env', 'proto', 'queue-store', 'client'],
   keyv: ['kv'],
   unstorage: ['kv'],
-  distrokv: ['pictures', 'env', 'lsm', 'proto', 'queue-store', 'server', 'client', 'kv', 'sim'],
+  distrokv: ['env', 'proto', 'server', 'client', 'kv', 'sim'],
+  cli: ['pictures', 'env', 'lsm', 'proto', 'queue-store', 'server', 'client', 'kv', 'distrokv'],
 };
 const purePackages = ['base', 'pictures', 'dashboard', 'raft', 'proto', 'queue-store', 'http2'];
 
 interface Manifest {
   readonly name: string;
+  readonly private?: boolean;
   readonly type: string;
   readonly license: string;
   readonly engines: { readonly node: string };
@@ -87,7 +89,8 @@ const installedOnDemand = [
   'scripts/site',
   'tests/hosts/frameworks',
 ];
-const workspaceNames = (dependencies: object = {}): string[] => Object.keys(dependencies).filter((name) => name.startsWith('@distrokv/'));
+const packageName = (folder = ''): string => (folder === 'distrokv' ? folder : `@distrokv/${folder}`);
+const workspaceNames = (dependencies: object = {}): string[] => Object.keys(dependencies).filter((name) => /^@?distrokv\b/.test(name));
 
 test('every package is listed in the layering table', () => {
   assert.deepEqual([...packages].sort(), Object.keys(allowedDependencies).sort());
@@ -99,19 +102,19 @@ for (const name of packages) {
     const project = readJson<Project>('packages', name, 'tsconfig.json');
 
     test('depends only on allowed packages, and its project references match its dependencies', () => {
-      const allowed = ['base', ...(allowedDependencies[name] ?? [])].filter((each) => each !== name).map((each) => `@distrokv/${each}`);
+      const allowed = ['base', ...(allowedDependencies[name] ?? [])].filter((each) => each !== name).map(packageName);
       const dependencies = workspaceNames(manifest.dependencies);
       assert.deepEqual(
         dependencies.filter((each) => !allowed.includes(each)),
         [],
       );
-      assert.deepEqual(project.references.map(({ path }) => path.replace('../', '@distrokv/')).sort(), dependencies.sort());
+      assert.deepEqual(project.references.map(({ path }) => packageName(path.replace('../', ''))).sort(), dependencies.sort());
       assert.deepEqual(project.compilerOptions.types, purePackages.includes(name) ? [] : ['node']);
     });
 
     test('lists its dependencies in its README (`base` may be omitted)', () => {
       const listed = /^May import:? ([^.]*)\./m.exec(readText(`packages/${name}/README.md`))?.[1] ?? '';
-      const named = [...listed.matchAll(/`([^`]+)`/g)].map(([, each]) => `@distrokv/${each}`);
+      const named = [...listed.matchAll(/`([^`]+)`/g)].map(([, each]) => packageName(each));
       const withoutBase = (names: readonly string[]): string[] => names.filter((each) => each !== '@distrokv/base').sort();
       assert.deepEqual(
         withoutBase(named),
@@ -131,7 +134,8 @@ for (const name of packages) {
     });
 
     test('has a manifest with its entry points, its sources, and no scripts or development dependencies', () => {
-      assert.equal(manifest.name, name === 'distrokv' ? name : `@distrokv/${name}`);
+      assert.equal(manifest.name, packageName(name));
+      assert.equal(manifest.private, true, 'only the root package is published');
       assert.equal(manifest.type, 'module');
       assert.equal(manifest.license, 'MIT');
       assert.equal(manifest.engines.node, '>=26');
@@ -139,6 +143,7 @@ for (const name of packages) {
         '.',
         ...(name === 'sim' ? ['./cluster', './world', './loads', './bursts'] : []),
         ...(name === 'kv' ? ['./cbor'] : []),
+        ...(name === 'distrokv' ? ['./internal/*'] : []),
         './package.json',
       ]);
       assert.ok(manifest.files.includes('dist') && manifest.files.includes('src'));

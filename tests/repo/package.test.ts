@@ -344,7 +344,7 @@ test('a single-file bundle, which lacks the worker files, serves snapshots and h
 /** A program, and the arguments that precede a script. */
 type Runtime = readonly [program: string, ...args: string[]];
 
-const CLI = 'node_modules/distrokv/bin/distrokv.mjs';
+const CLI = 'node_modules/cli/bin/distrokv.mjs';
 /** The variables keep Deno from checking for updates, and Bun from uploading crash reports. */
 const inProject = { cwd: projectDirectory, env: { ...process.env, DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' } };
 
@@ -412,7 +412,7 @@ for (const [name, [program, ...args], skip] of runtimes)
 
 for (const [name, [program, ...args], skip] of runtimes)
   test(`a forced garbage collection does not crash the process on ${name}`, { skip }, async () => {
-    const scheduler = new URL('../../../packages/distrokv/dist/cli/runtime/gc-scheduler.js', import.meta.url);
+    const scheduler = new URL('../../../packages/cli/dist/runtime/gc-scheduler.js', import.meta.url);
     const script = `(await import(${JSON.stringify(scheduler)})).collectAbove(0); setTimeout(() => {}, 100);`;
     fs.writeFileSync(path.join(projectDirectory, 'collect.mjs'), script);
     await promisify(execFile)(program, [...args, 'collect.mjs'], inProject);

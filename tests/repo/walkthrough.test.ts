@@ -23,9 +23,9 @@ async function addAndCallCommand(t: TestContext): Promise<void> {
   copyPackages(copy);
   for (const [path, text] of changedFiles()) writeFileSync(join(copy, path), text);
   runNode(copy, 'packages/proto/generator/main.mjs');
-  runNode(copy, join(repository, 'node_modules/typescript/bin/tsc'), '-b', 'packages/distrokv');
+  runNode(copy, join(repository, 'node_modules/typescript/bin/tsc'), '-b', 'packages/cli');
   const program = join(copy, 'main.mjs');
-  writeFileSync(program, "import { main } from './packages/distrokv/dist/cli/main.js';\nawait main(process.argv.slice(2));\n");
+  writeFileSync(program, "import { main } from './packages/cli/dist/main.js';\nawait main(process.argv.slice(2));\n");
 
   await using cluster = await TestCluster.start(1, [], 0, program);
   await using client = createClient({ endpoints: cluster.endpoints });
@@ -46,6 +46,7 @@ function copyPackages(copy: string): void {
   for (const name of ['packages', 'tsconfig.base.json', 'package.json', '.prettierrc.json'])
     cpSync(join(repository, name), join(copy, name), { recursive: true, preserveTimestamps: true, filter });
   mkdirSync(join(copy, 'node_modules/@distrokv'), { recursive: true });
+  symlinkSync(join(copy, 'packages/distrokv'), join(copy, 'node_modules/distrokv'), 'junction');
   for (const name of readdirSync(join(copy, 'packages')))
     symlinkSync(join(copy, 'packages', name), join(copy, 'node_modules/@distrokv', name), 'junction');
   for (const name of readdirSync(join(repository, 'node_modules')).filter((each) => !/^(\.|@?distrokv$)/.test(each)))

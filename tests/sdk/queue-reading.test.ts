@@ -1,5 +1,5 @@
 // Tests the calls and commands that read a queue against etcd, as a user who has only the queue's prefix, and on an embedded
-// store. packages/distrokv/src/typed-api/queue-listing.test.ts and cli/queue/queue.test.ts test each rule.
+// store. packages/distrokv/src/typed-api/queue-listing.test.ts and cli/src/queue/queue.test.ts test each rule.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';

@@ -9,7 +9,7 @@ import { reservePorts as freePorts } from '@distrokv/env';
 import { HANG_MS } from './wait.ts';
 
 export const repository: string = fileURLToPath(new URL('../../../', import.meta.url));
-export const distrokv: string = path.join(repository, 'packages/distrokv/bin/distrokv.mjs');
+export const distrokv: string = path.join(repository, 'packages/cli/bin/distrokv.mjs');
 
 /** Every version logs this text once it serves clients. */
 export const READY = 'ready to serve client requests';

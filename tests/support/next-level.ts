@@ -16,7 +16,7 @@ registerHooks({
   },
 });
 
-const { main } = (await import(pathToFileURL(`${repository}/packages/distrokv/dist/cli/main.js`).href)) as {
+const { main } = (await import(pathToFileURL(`${repository}/packages/cli/dist/main.js`).href)) as {
   main: (args: readonly string[]) => Promise<void>;
 };
 await main(process.argv.slice(2));

@@ -10,7 +10,7 @@ import type { MemberSettings } from './member-process.ts';
 import { type Part, withSource } from './parts.ts';
 
 /** The `distrokv` program, which a handout does not have. */
-export const PROGRAM: string = join(ROOT, 'packages/distrokv/bin/distrokv.mjs');
+export const PROGRAM: string = join(ROOT, 'packages/cli/bin/distrokv.mjs');
 
 export interface Running {
   readonly child: ChildProcess;

@@ -1,6 +1,6 @@
 // Everything that can be wrong with a member, with its remedy. A member judges itself
 // (packages/server/src/api/handlers/maintenance/problems.ts), and its status, the dashboard, `top` and `upgrade check` only repeat
-// its words. packages/distrokv/src/cli/admin/verdict.test.ts checks each row against all of them, the alert rules and
+// its words. packages/cli/src/admin/verdict.test.ts checks each row against all of them, the alert rules and
 // the manual.
 import { formatList } from './format.ts';
 

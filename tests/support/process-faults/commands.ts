@@ -66,7 +66,7 @@ interface Command {
 
 /** The commands that the CLI's command table lists under the headings for servers, migration, backup and repair. */
 export async function commandsWithFiles(): Promise<string[]> {
-  const module = pathToFileURL(path.join(repository, 'packages/distrokv/dist/cli/program.js')).href;
+  const module = pathToFileURL(path.join(repository, 'packages/cli/dist/program.js')).href;
   const { createProgram } = (await import(module)) as { readonly createProgram: (host: object) => Command };
   const leavesOf = (command: Command): string[] =>
     command.commands.length === 0 ? [command.name()] : command.commands.flatMap(leavesOf).map((name) => `${command.name()} ${name}`);

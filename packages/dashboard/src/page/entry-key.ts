@@ -1,5 +1,5 @@
 // The key that `distrokv dashboard` demands with every request for data. The page gets it for the ticket in the address that the
-// command has printed (packages/distrokv/src/cli/dashboard/gate.ts). A server's dashboard needs none.
+// command has printed (packages/cli/src/dashboard/gate.ts). A server's dashboard needs none.
 
 const HEADER = 'x-distrokv-key';
 /** Local storage is shared with the user's other tabs, and unlike a cookie not with other ports. */

@@ -1,4 +1,4 @@
-// The server refuses the writes that would bypass an index. cli/indexes/indexes.test.ts has the commands, and the simulator adds a cluster.
+// The server refuses the writes that would bypass an index. cli/src/indexes/indexes.test.ts has the commands, and the simulator adds a cluster.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';

@@ -14,7 +14,7 @@ export type Program = 'distrokv' | 'etcd';
 
 const START_TIMEOUT_MS = 120_000;
 const POLL_MS = 50;
-const distrokv = fileURLToPath(new URL('../../../../distrokv/bin/distrokv.mjs', import.meta.url));
+const distrokv = fileURLToPath(new URL('../../../../cli/bin/distrokv.mjs', import.meta.url));
 
 export interface Node {
   readonly name: string;
