@@ -3,7 +3,7 @@ import { type ClientOptions, type LocalServer, createClient } from '@distrokv/cl
 import { FsError, type Socket, createNodeEnv, nameLockHolder } from '@distrokv/env';
 import { KvError } from '@distrokv/kv';
 import { WAITING_NOTICE_MS, waitingNotice } from 'distrokv/internal/embedded/shared/election';
-import { findObstacle } from 'distrokv/internal/embedded/visit/check-directory';
+import { findObstacle } from 'distrokv/internal/embedded/host/check-directory';
 import { StoreVisit } from 'distrokv/internal/embedded/visit/store-visit';
 import type { StoreUse } from 'distrokv/internal/embedded/visit/visit-options';
 import { CommandError } from '../errors.ts';

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { FakeHost } from '../test-support/fake-host.ts';
 import { temporaryDirectory } from 'distrokv/internal/test-support/temporary-directory';
 import { runCommandLine } from '../program.ts';
-import { prepareHandBack } from 'distrokv/internal/embedded/visit/hand-back';
+import { prepareHandBack } from 'distrokv/internal/embedded/host/hand-back';
 
 const directory = temporaryDirectory();
 const ROW = '{"key":"a","value":"1"}\n';

@@ -11,7 +11,7 @@ import { buildServerSetup, type LogFormat } from './config.ts';
 import { configuredPathsOf } from './configured-paths.ts';
 import { type LogOutputs, openLogOutputs } from './log-outputs.ts';
 import { createLogger } from './logger.ts';
-import { defaultAdvertiseAddress } from 'distrokv/internal/embedded/advertise-address';
+import { defaultAdvertiseAddress } from 'distrokv/internal/embedded/host/advertise-address';
 import { ensureSelfSignedCertificates } from './auto-tls.ts';
 import { withQuietStart } from './quiet-start.ts';
 import { gatherSettings, type RawSetting } from './settings.ts';

@@ -1,10 +1,10 @@
 // Translates the option `backup` of `open` into the settings of the server's continuous backup. It is loaded on demand.
-import { isAbsolute, relative, resolve, sep } from 'node:path';
 import { messageOf } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import { KvError, checkOptions, toPositiveMs, warn } from '@distrokv/kv';
 import { type BackupPlace, type BackupSettings, DirectoryBackupTarget, parseBackupKeys, serverDefaults } from '@distrokv/server';
 import { shellSyntaxIn } from '../shell-syntax.ts';
+import { absolutePath, isWithinDirectory } from './host/surroundings.ts';
 import type { BackupOptions } from './options.ts';
 
 const MAX_KEY_FILE_BYTES = 1 << 20;
@@ -56,10 +56,9 @@ function directoryTarget(env: Env, to: string, dataDirectory: string): BackupPla
   if (problem !== undefined) throw new TypeError(`backup.to: ${problem}`);
   // "C:" is a Windows drive. The message omits the URL, which may contain a secret.
   if (/^\w{2,}:/.test(to)) throw new TypeError("backup.to: expected a directory, not a URL; for S3, pass s3Target(url) from 'distrokv/s3'");
-  const fromData = relative(dataDirectory, to);
-  if (fromData.split(sep)[0] !== '..' && !isAbsolute(fromData))
+  if (isWithinDirectory(dataDirectory, to))
     throw new TypeError(`backup.to: ${to} would be lost with the data directory; choose a directory outside ${dataDirectory}`);
-  return new DirectoryBackupTarget(env, resolve(to));
+  return new DirectoryBackupTarget(env, absolutePath(to));
 }
 
 function checkTarget(to: unknown): BackupPlace {

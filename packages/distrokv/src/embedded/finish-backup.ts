@@ -5,7 +5,7 @@
 import type { Env } from '@distrokv/env';
 import { KvError } from '@distrokv/kv';
 import type { BackupSettings, OwnServer } from '@distrokv/server';
-import { offProcess, onProcess } from './process-events.ts';
+import { offProcess, onProcess } from './host/process-events.ts';
 
 /**
  * Waits up to `withinMs` until the backup has every write so far. Call it before stopping the member: it can take long, and

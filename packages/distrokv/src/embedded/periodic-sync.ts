@@ -3,7 +3,7 @@ import { messageOf } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import { KvError } from '@distrokv/kv';
 import type { OwnServer } from '@distrokv/server';
-import { offProcess, onProcess } from './process-events.ts';
+import { failAtExit, offProcess, onProcess } from './host/process-events.ts';
 
 function mayBeLost(error: unknown): string {
   return `the store has stopped, and its latest writes may be lost: ${messageOf(error)}; check the disk, and open it again`;
@@ -17,13 +17,11 @@ export interface PeriodicSync {
 }
 
 export function periodicSync(env: Env, server: OwnServer): PeriodicSync {
-  // A warning would never be delivered at this point, so a failure goes to standard error.
   const syncAtExit = (): void => {
     try {
       server.syncAtExit();
     } catch (error) {
-      process.stderr.write(`distrokv: ${mayBeLost(error)}\n`);
-      process.exitCode ||= 1;
+      failAtExit(mayBeLost(error));
     }
   };
   onProcess('exit', syncAtExit);

@@ -5,7 +5,7 @@ import { KvError, type StoreParts } from '@distrokv/kv';
 import { type Method, browse, etcdserverpb as pb, keyspb, v3electionpb } from '@distrokv/proto';
 import type { OpenOptions } from '../options.ts';
 import { PROBE_TIMEOUT_MS, type SharedClient, waitForOwner } from '../shared/open-shared.ts';
-import { findObstacle } from './check-directory.ts';
+import { findObstacle } from '../host/check-directory.ts';
 import { StoreVisit } from './store-visit.ts';
 
 /** Any other method is refused, so that a new one cannot write by default. */

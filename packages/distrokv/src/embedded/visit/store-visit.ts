@@ -13,7 +13,7 @@ import { type ServerConfig, checkNotSuperseded, hasStartedBefore } from '@distro
 import { memberConfig } from '../member-config.ts';
 import { Election } from '../shared/election.ts';
 import { toOpenError } from '../start-member.ts';
-import { type RootGuard, guardRootFiles } from './root-guard.ts';
+import { type RootGuard, guardRootFiles } from '../host/root-guard.ts';
 import type { VisitOptions } from './visit-options.ts';
 import { OPEN_TERMS } from '../option-names.ts';
 

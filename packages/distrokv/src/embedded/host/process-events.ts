@@ -18,3 +18,9 @@ export function offProcess(event: ExitEvent, listener: () => void): void {
   listeners[event].delete(listener);
   if (listeners[event].size === 0) process.off(event, dispatchers[event]);
 }
+
+/** For a listener of `exit`. A warning would never be delivered at that point, so this writes to standard error. */
+export function failAtExit(message: string): void {
+  process.stderr.write(`distrokv: ${message}\n`);
+  process.exitCode ||= 1;
+}

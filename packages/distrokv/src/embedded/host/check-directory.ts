@@ -1,7 +1,7 @@
 // Decides, without changing anything, whether a visitor may open a directory as an embedded store.
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { StoreUse } from './visit-options.ts';
+import type { StoreUse } from '../visit/visit-options.ts';
 
 export interface Obstacle {
   /** It completes a sentence that begins with the path. */
