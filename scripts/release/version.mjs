@@ -57,7 +57,8 @@ function editJson(text, edit) {
 function setInManifest(manifest, version) {
   if (manifest.version !== undefined) manifest.version = version;
   for (const dependencies of [manifest.dependencies, manifest.devDependencies, manifest.peerDependencies])
-    for (const name of Object.keys(dependencies ?? {})) if (name === 'distrokv' || name.startsWith('@distrokv/')) dependencies[name] = version;
+    for (const name of Object.keys(dependencies ?? {}))
+      if (name === 'distrokv' || name.startsWith('@distrokv/')) dependencies[name] = version;
 }
 
 /** npm could do this, but it needs the registry, and may write its URL into the file. */

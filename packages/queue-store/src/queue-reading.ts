@@ -47,7 +47,8 @@ export async function* rangePages(
   { mostKeys = PAGE_KEYS, firstKeys = PAGE_KEYS, keysOnly = true, isDescending = false, ...hints }: PageSizes = {},
 ): AsyncGenerator<readonly QueuePair[], void, undefined> {
   let limit = Math.min(firstKeys, mostKeys);
-  const readPage = (range: KeyRange): ReturnType<QueueReader> => read(range, { keysOnly, limit, ...hints, ...(isDescending && { sort: DESCENDING }) });
+  const readPage = (range: KeyRange): ReturnType<QueueReader> =>
+    read(range, { keysOnly, limit, ...hints, ...(isDescending && { sort: DESCENDING }) });
   for await (const { kvs } of readPages(whole, readPage, (range, last) => rangePast(range, last, isDescending))) {
     yield kvs;
     limit = Math.min(4 * limit, mostKeys);

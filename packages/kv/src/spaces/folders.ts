@@ -45,7 +45,10 @@ async function* skipScan<V, K>(ns: Namespace<V, K>, options: Call): AsyncGenerat
       .catch((error: unknown) => {
         throw orRolledBack(error);
       });
-  const pastFolder = ({ rangeEnd }: Range, last: Uint8Array): Range => ({ key: (folder && prefixEnd(folder)) ?? successor(last), rangeEnd });
+  const pastFolder = ({ rangeEnd }: Range, last: Uint8Array): Range => ({
+    key: (folder && prefixEnd(folder)) ?? successor(last),
+    rangeEnd,
+  });
   for await (const { kvs, header } of readPages(ns.range({}) as Range, read, pastFolder)) {
     if (revision === 0) revision = header?.revision ?? 0;
     for (const { key } of kvs) {

@@ -3,7 +3,16 @@
 import { quote } from '@distrokv/base';
 import type { Guard } from '../api/call.ts';
 import { ConflictRetries, gaveUp } from '../requests/conflict-retries.ts';
-import { type CodecIncrement, addAmounts, addChecked, addToCounter, checkAmount, encodeCounter, isBounded, reads } from '../codecs/counter.ts';
+import {
+  type CodecIncrement,
+  addAmounts,
+  addChecked,
+  addToCounter,
+  checkAmount,
+  encodeCounter,
+  isBounded,
+  reads,
+} from '../codecs/counter.ts';
 import { KvError } from '../errors/errors.ts';
 import { type OptionNames, checkOptions } from '../arguments/options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';

@@ -19,7 +19,15 @@
 import { type MemberId, term } from '@distrokv/base';
 import { type Env, type FileSystem, silentLogger } from '@distrokv/env';
 import type { HardState } from '@distrokv/raft';
-import { type DataFile, type Replacement, dataFilesWhere, dataPath, hasMarker, removeMarkers, writeMarker } from '../common/files/data-files.ts';
+import {
+  type DataFile,
+  type Replacement,
+  dataFilesWhere,
+  dataPath,
+  hasMarker,
+  removeMarkers,
+  writeMarker,
+} from '../common/files/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, linkOrCopy, listDirectory, removeTree } from '../common/files/files.ts';
 import type { LogIdentity } from '../consensus/raft-log/codec.ts';
