@@ -31,7 +31,14 @@ export class PackedRow {
   readonly version: number;
   readonly lease: bigint;
 
-  constructor(bytes: Uint8Array, keyStart: number, start: number, end: number, modRevision: number, head: RecordHead) {
+  constructor(
+    bytes: Uint8Array,
+    keyStart: number,
+    start: number,
+    end: number,
+    modRevision: number,
+    head: Pick<PackedRow, 'createRevision' | 'version' | 'lease'>,
+  ) {
     this.bytes = bytes;
     this.keyStart = keyStart;
     this.start = start;
