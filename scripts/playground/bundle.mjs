@@ -15,7 +15,7 @@ const shims = {
  * calls them, so they are replaced with empty modules.
  */
 const hostOnlyModules =
-  /^node:|\/packages\/(env\/dist\/node\/(?!event-loop|host-time)|server\/dist\/(grpc-transport|api\/auth\/jwt|http\/routes|auto-membership\/managed-server|operations\/backup\/continuous-backup)\.|sim\/dist\/host\/)/;
+  /^node:|\/packages\/(env\/dist\/node\/(?!event-loop|host-time)|server\/dist\/(grpc-transport|api\/auth\/jwt|http\/routes|auto-membership\/managed-server|operations\/backup\/shipping\/continuous-backup)\.|sim\/dist\/host\/)/;
 
 /** Writes the static files into `folder`. `plugins` can replace modules of the simulated cluster. */
 export async function bundlePlayground(root, folder, plugins = []) {

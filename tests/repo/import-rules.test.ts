@@ -201,6 +201,18 @@ const violations: readonly Violation[] = [
     rejectedBy: 'importRules',
   },
   {
+    what: 'a transaction imports the queue',
+    file: 'packages/kv/src/transactions/a.ts',
+    code: "export * from '../queue/common/clean.ts';",
+    rejectedBy: 'importRules',
+  },
+  {
+    what: 'the embedded store uses the process outside host/',
+    file: 'packages/distrokv/src/embedded/a.ts',
+    code: 'export const x: number = process.pid;',
+    rejectedBy: 'oxlint',
+  },
+  {
     what: 'two files import types from each other',
     file: 'packages/mvcc/src/cycle-a.ts',
     code: "import type { B } from './cycle-b.ts';\nexport type A = B[];",

@@ -132,7 +132,7 @@ function libraryCode(): string {
 
 test('no entry point can load code of the CLI', () => {
   // The bundler starts each module with a comment that names it.
-  const cliModule = /^\/\/ (packages\/distrokv\/dist\/(cli\/|program-file)|node_modules\/(commander|pino)\/).*/gm;
+  const cliModule = /^\/\/ (packages\/cli\/|node_modules\/(commander|pino)\/).*/gm;
   assert.match(fs.readFileSync(path.join(installed, 'dist/part-commands.js'), 'utf8'), cliModule);
   assert.equal(libraryCode().match(cliModule), null);
 });

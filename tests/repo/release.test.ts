@@ -18,7 +18,7 @@ const output = (cwd: string, command: string, ...args: string[]): string => exec
 
 /** These files tell what each release did, or have the versions of other projects. */
 const HISTORY =
-  /^(CHANGELOG\.md|RELEASING\.md|docs\/operations\/upgrades\.md|docs\/reference\/known-issues\.md|packages\/.*\/FORMAT\.md|packages\/server\/src\/common\/oldest-peer\.ts|decisions\/|docs\/guides\/etcd-and-older-servers\.md|tests\/GUARANTEES\.md|tests\/released\/|bench\/|\.ci\/)|lock\.json$/;
+  /^(CHANGELOG\.md|RELEASING\.md|docs\/operations\/upgrades\.md|docs\/reference\/known-issues\.md|packages\/.*\/FORMAT\.md|packages\/server\/src\/common\/config\/oldest-peer\.ts|decisions\/|docs\/guides\/etcd-and-older-servers\.md|tests\/GUARANTEES\.md|tests\/released\/|bench\/|\.ci\/)|lock\.json$/;
 
 test('all files agree on the version', () => {
   assert.deepEqual([...withVersion(repository, version).keys()], []);
