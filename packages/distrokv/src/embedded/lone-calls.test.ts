@@ -223,3 +223,15 @@ test('a page of a queue stays at its revision if the store changes between its r
   assert.deepEqual(await queue.list('waiting').page(), expected);
   assert.equal(await other.get(removed), undefined);
 });
+
+test('the counts of a group tell whether its queue is paused, whatever keys follow', async (t) => {
+  const { kv } = await embed(t);
+  const queue = kv.queue('q', text);
+  await queue.send('a', { group: 'g' });
+  const expected = { waiting: 1, delayed: 0, running: 0, dead: 0, paused: false };
+  assert.deepEqual(await queue.counts({ group: 'g' }), expected);
+  await queue.pause();
+  assert.deepEqual(await queue.counts({ group: 'g' }), { ...expected, paused: true });
+  await queue.resume();
+  assert.deepEqual(await queue.counts({ group: 'g' }), expected);
+});

@@ -3,7 +3,7 @@
 // The rows are packed side by side into a few buffers, where the caller decodes them. That costs far less than the two arrays
 // of a key-value pair. They are not lent from the engine's memory, because decoding runs the application's code, which may call
 // the store or take its time. For the same reason, a read that gives up has had no effect on its caller.
-import { EMPTY, type Revision, copyRange } from '@distrokv/base';
+import { EMPTY, type Revision, copyRange, successor } from '@distrokv/base';
 import type { Keyspace } from '@distrokv/lsm';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { keyRange } from '../key-range.ts';
@@ -14,7 +14,7 @@ import { KeyScan } from './key-scan.ts';
 const MAX_ROW_BYTES = 4 << 10;
 const MAX_BUFFER_BYTES = 32 << 10;
 
-/** A range of keys. `limit` must be positive, and small enough for one step. */
+/** A range of keys, or a single key if `rangeEnd` is empty. `limit` must be positive, and small enough for one step. */
 export interface ShortRange extends Pick<pb.RangeRequest, 'key' | 'rangeEnd' | 'limit' | 'keysOnly'> {
   readonly reverse: boolean;
 }
@@ -79,7 +79,7 @@ export function peekRange(kv: Keyspace, { key, rangeEnd, limit, keysOnly, revers
   let bytes = EMPTY;
   let used = 0;
   head.clear();
-  const keys = new KeyScan(kv, keyRange(key, rangeEnd), { at, reverse, nonBlocking: true });
+  const keys = new KeyScan(kv, keyRange(key, rangeEnd.length === 0 ? successor(key) : rangeEnd), { at, reverse, nonBlocking: true });
   try {
     for (;;) {
       const has = keys.advance();
