@@ -72,13 +72,13 @@ const TARGETS = [
   {
     label: 'the load of a saturated host',
     figures: ['cpuPercent'],
-    covers: (_, incident) => incident === 'healthy',
+    covers: (_, incident) => incident === 'quiet',
     bound: () => SATURATED_PERCENT,
   },
   {
     label: "etcd's",
     figures: FIGURE_NAMES.filter((figure) => figure !== 'cpuPercent'),
-    covers: (mode, incident) => mode === 'own' || incident === 'healthy',
+    covers: (mode, incident) => mode === 'own' || incident === 'healthy' || incident === 'quiet',
     bound: ({ theirs }) => median(theirs),
     isNoise: (ours, theirs) => Math.min(...ours) <= Math.max(...theirs) || median(ours) <= NOISE * median(theirs),
   },
@@ -142,7 +142,7 @@ function tablesOf(rows, groups) {
   return Object.entries(MODES).flatMap(([mode, title]) => {
     /** @type {[string, Rounds][]} */
     const cases = [];
-    for (const [incident, { label }] of Object.entries({ healthy: INCIDENTS.healthy, ...INCIDENTS })) {
+    for (const [incident, { label }] of Object.entries({ quiet: INCIDENTS.quiet, healthy: INCIDENTS.healthy, ...INCIDENTS })) {
       const rounds = pairedIncident(rows, mode, incident);
       if (rounds !== undefined) cases.push([label, rounds]);
     }

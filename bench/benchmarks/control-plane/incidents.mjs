@@ -21,7 +21,7 @@ const ofFleet =
  * They run in this order. The members start on the previous release, so the upgrade is first. The long incidents then
  * warm them up for the short ones, and the crashes come last.
  *
- * @type {Record<string, { label: string, run: Run, losesMajority?: boolean }>}
+ * @type {Record<string, { label: string, run: Run, losesMajority?: boolean, hasNoDeployment?: boolean }>}
  */
 export const INCIDENTS = {
   upgrade: {
@@ -37,6 +37,8 @@ export const INCIDENTS = {
   'slow-leader': { label: "The leader's disk is slow", run: ofFleet('slow-leader') },
   'hung-follower': { label: "A follower's disk hangs", run: ofFleet('hung-follower') },
   'cut-leader': { label: 'The leader is cut off', run: ofFleet('cut-leader') },
+  // Scaling a Deployment takes most of two cores with any store, whatever its size. Single pods alone do not.
+  quiet: { label: 'All is well, without a Deployment', run: (_, { seconds }) => sleep(1000 * seconds), hasNoDeployment: true },
   healthy: { label: 'All is well', run: async () => {} },
   compact: {
     label: 'The history is compacted',

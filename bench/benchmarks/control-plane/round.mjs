@@ -23,9 +23,15 @@ export async function* run(job) {
     if (name === 'compact') await mark.aged;
     const symptoms = await trackSymptoms(plane, workload);
     const [stopChurn, cpuPercent] = [workload.churn(), trackMachineCpu()];
+    const scaling = INCIDENTS[name].hasNoDeployment ? undefined : workload.scaleUp();
+    const incident = INCIDENTS[name].run(cluster, { seconds: job.seconds, oldRevision: mark.revision });
     const [scaled] = await Promise.all([
-      workload.scaleUp().then((timeline) => ({ timeline, readySeconds: timeline.at(-1), cpuPercent: cpuPercent() })),
-      INCIDENTS[name].run(cluster, { seconds: job.seconds, oldRevision: mark.revision }),
+      (scaling ?? incident.then(() => [])).then((timeline) => ({
+        timeline,
+        readySeconds: timeline.at(-1) ?? NaN,
+        cpuPercent: cpuPercent(),
+      })),
+      incident,
     ]);
     const [latencies, stopLaterChurn] = [stopChurn(), workload.churn()];
 

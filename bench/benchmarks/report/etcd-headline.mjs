@@ -24,7 +24,7 @@ const lowestMedian = (metric) => (rounds) => boldLowest(mediansOf(rounds, metric
 /** @type {[benchmark: string, row: string, label: string, cellsOf: (rounds: Rounds) => string[]][]} */
 const ROWS = [
   ['control-plane', 'hung-follower', "starting 200 pods while a follower's disk hangs for a minute (s)", lowestMedian('readySeconds')],
-  ['control-plane', 'healthy', 'starting one pod when all is well (ms)', lowestMedian('podMs')],
+  ['control-plane', 'quiet', 'starting one pod when all is well (ms)', lowestMedian('podMs')],
   ['memory', 'memory', 'peak anonymous memory of a member (MiB)', lowestMedian('anonymous')],
   ['large-fleet', 'capacity', 'requests per second in a burst', (rounds) => boldHighest(mediansOf(rounds, 'perSecond'))],
   ['large-fleet', 'compact', 'p99 latency during history compaction (ms)', p99Cells],
