@@ -77,7 +77,7 @@ export const conditions = ({ keys }) =>
   `An application has ${formatNumber(keys)} JSON records of about 300 bytes, and makes one kind of call at a time. Unless a heading ` +
   'says otherwise, every write is synced before it returns: SQLite runs in WAL mode with `synchronous=FULL`, and Redis with ' +
   '`appendfsync always`. A server is a single member. A caller makes its next call as soon as the last has returned, or in a ' +
-  'separate event, as the handlers of a web server do. Each rate follows a warm-up, by the end of which most records are cached.';
+  'separate event, as the handlers of a web server do. Each rate follows a short warm-up, after which a slow machine has not cached all records.';
 
 export const options = {
   only: list('comparisons', ['open', 'rest', 'blocking', 'periodic', 'connect', 'batching', 'indexes', 'backfill']),

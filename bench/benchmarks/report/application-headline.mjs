@@ -15,7 +15,7 @@ const COMPARISONS = [
     row: 'open',
     sides: ['open', 'sqlite'],
     measurements: [
-      ['get1', 'reads per second once warm, 1 caller', boldHighest],
+      ['get1', 'reads per second after a warm-up, 1 caller', boldHighest],
       ['coldReadsMs', 'the first 1,000 reads after a start (ms)', boldLowest],
       ['set64', 'writes per second, 64 callers', boldHighest],
       ['set1', 'writes per second, 1 caller', boldHighest],
