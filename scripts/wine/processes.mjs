@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const PROGRAM = resolve('node_modules/cli/bin/distrokv.mjs');
+const PROGRAM = resolve('node_modules/distrokv/bin/distrokv.mjs');
 const TIMEOUT_MS = 600_000;
 const running = new Set();
 process.on('exit', () => running.forEach((child) => child.kill('SIGKILL')));

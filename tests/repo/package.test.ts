@@ -344,7 +344,7 @@ test('a single-file bundle, which lacks the worker files, serves snapshots and h
 /** A program, and the arguments that precede a script. */
 type Runtime = readonly [program: string, ...args: string[]];
 
-const CLI = 'node_modules/cli/bin/distrokv.mjs';
+const CLI = 'node_modules/distrokv/bin/distrokv.mjs';
 /** The variables keep Deno from checking for updates, and Bun from uploading crash reports. */
 const inProject = { cwd: projectDirectory, env: { ...process.env, DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' } };
 
