@@ -108,7 +108,7 @@ describe('on Linux', { skip: !isSupported && 'the server benchmarks require Linu
   });
 
   test('the breadth benchmark pairs an embedded store with SQLite', () => {
-    const output = bench('breadth --stores open --keys 10000 --sizes large --rounds 1 --ms 1 --only ^(get|update)$');
+    const output = bench('breadth --stores open --keys 10000 --sizes large --rounds 1 --ms 1 --only ^(get|update|count.all)$');
     for (const row of ['get', 'update']) assert.match(output, new RegExp(`^\\| ${row} +(\\| +[\\d.,]+ ){3}\\|$`, 'm'));
   });
 

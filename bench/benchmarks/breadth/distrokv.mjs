@@ -82,7 +82,7 @@ function typedCalls(kv, { json, bytes, strict, indexed, sessionStore }, importPa
     getMany: (keys) => users.getMany(keys),
     set: (k, value) => users.set(k, value),
     setMany: (pairs) => users.setMany(pairs),
-    count: (prefix) => users.count({ prefix }),
+    count: (prefix) => users.count(prefix === undefined ? {} : { prefix }),
     scan: (reverse) => users.list({ reverse }),
     keys: () => users.keys(),
     search: (text) => users.search(text),
