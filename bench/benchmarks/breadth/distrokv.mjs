@@ -154,7 +154,10 @@ async function invoices(kv, { indexed, json }) {
   const table = indexed(kv.space('invoices/', json()), { version: 1, indexes });
   await table.migrate();
   return {
-    setMany: (pairs) => table.setMany(pairs),
+    // An indexed space takes at most 127 records in one call.
+    async setMany(pairs) {
+      for (let i = 0; i < pairs.length; i += 100) await table.setMany(pairs.slice(i, i + 100));
+    },
     pageWith: (tenant, cents, limit) =>
       table.by.tenant.list({ key: tenant, limit, where: (/** @type {any} */ invoice) => invoice.cents === cents }).toArray(),
     sum: (tenant) => table.by.revenue.sum({ prefix: [tenant] }),
