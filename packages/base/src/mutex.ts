@@ -8,6 +8,7 @@ export class Mutex {
   /** Settles as `operation` does. A failure does not affect later operations. */
   run<T>(operation: () => Promise<T>): Promise<T> {
     const result = this.#tail.then(operation);
+    // The caller gets the error through `result`.
     this.#tail = result.catch(() => {});
     return result;
   }

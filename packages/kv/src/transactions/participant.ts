@@ -5,7 +5,7 @@ import type { Session } from '../session/session.ts';
 import type { Transaction } from '../api/space.ts';
 import type { Condition, Put } from '../spaces/commit.ts';
 
-/** What one attempt of a transaction offers its participant. */
+/** The operations of a transaction attempt that its participant may use. */
 export interface JoinedAttempt {
   readonly session: Session;
   readonly options: Guard;

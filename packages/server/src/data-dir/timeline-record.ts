@@ -28,7 +28,7 @@ export interface RevisionRaise {
   readonly compacts?: boolean;
 }
 
-/** What a store has gone on from. It outlasts timelines and targets (`operations/backup/runs/check-directory.ts`). */
+/** The ancestry of a store. It is kept across timelines and targets (`operations/backup/runs/check-directory.ts`). */
 export interface Ancestry {
   /** The directories from elsewhere that its runs have begun on. A restored snapshot names only itself, by its hash. */
   readonly seeds?: readonly string[] | undefined;
