@@ -8,8 +8,8 @@ import { log } from '../processes.mjs';
 import { cache, root, sh, work } from './host.mjs';
 
 const GUEST_PACKAGES =
-  'systemd-sysv,udev,kmod,dbus,linux-image-cloud-amd64,docker.io,containernetworking-plugins,iproute2,iptables,procps,libstdc++6,openssh-server,e2fsprogs,sudo';
-const IMAGE_PACKAGES = 'base-files,bash,dash,coreutils,grep,findutils,libc-bin,libstdc++6';
+  'systemd-sysv,udev,kmod,dbus,linux-image-cloud-amd64,docker.io,containernetworking-plugins,iproute2,iptables,procps,libstdc++6,libatomic1,openssh-server,e2fsprogs,sudo';
+const IMAGE_PACKAGES = 'base-files,bash,dash,coreutils,grep,findutils,libc-bin,libstdc++6,libatomic1';
 export const KUBERNETES = '1.34.3';
 const PROGRAMS = `kubernetes-server=${KUBERNETES} kubernetes-client=${KUBERNETES} kubernetes-helm=4.2.0 coredns=1.8.4 docker-compose=2.26.1`;
 
