@@ -12,7 +12,7 @@ if (parseInt(process.versions.node) < 26) {
     const { reexecWithFlags } = await import('../dist/runtime-flags.js').catch(explainMissingBuild);
     reexecWithFlags();
   }
-  // The compile cache speeds up the next start.
+  // The compile cache speeds up the next start. Deno has none.
   process.getBuiltinModule('node:module').enableCompileCache?.();
   const { main } = await import('../dist/main.js').catch(explainMissingBuild);
   await main(process.argv.slice(2));

@@ -21,7 +21,7 @@ import {
 } from '../net.ts';
 import { lookupOption, resolveHost, remoteAddressOf } from './addresses.ts';
 import { nodeNet, nodeTls } from './builtin.ts';
-import { chainOf, saveChains } from './certificates/chain.ts';
+import { chainOf } from './certificates/chain.ts';
 import { verifiedConnection } from './certificates/recheck.ts';
 import { createCertificateCheck } from './certificates/rules.ts';
 import { connectionGuard, freeConnections } from './connection-budget.ts';
@@ -82,7 +82,6 @@ function secureServer(tls: ServerTls, onRefused: ListenOptions['onRefused'], onC
   // A client that hangs up during its handshake would otherwise hold the socket until the timeout.
   server.prependListener('connection', (socket: NodeSocket) => (socket.allowHalfOpen = false));
   trustIntermediates(server);
-  if (tls.rules?.revoked !== undefined || tls.clientCa !== undefined) saveChains(server);
   // Node closes the socket before it reports a handshake error, so the remote address must be recorded in advance.
   const remotes = new WeakMap<NodeSocket, string>();
   server.on('connection', (socket: NodeSocket) => remotes.set(socket, remoteOf(socket)));

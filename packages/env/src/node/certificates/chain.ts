@@ -1,6 +1,6 @@
 // Trust anchors, and the certificate chain that leads from a connection's peer to them.
 import type { X509Certificate } from 'node:crypto';
-import type { DetailedPeerCertificate, Server, TLSSocket } from 'node:tls';
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import { nodeCrypto } from '../builtin.ts';
 import { wallMs } from '../host-time.ts';
 import { encodePem, pemBlocks } from './pem.ts';
@@ -25,20 +25,6 @@ export function anchorsIn(file: Uint8Array): Anchor[] {
   return usable.length > 0 ? usable : anchors;
 }
 
-const savedChains = new WeakMap<TLSSocket, DetailedPeerCertificate>();
-
-/**
- * Lets `chainOf` see the intermediates that the clients of `server` send. Node 24 discards them in its own handler of
- * the event `secure`, before it emits `secureConnection`. `keylog` is the only event that provides every socket
- * earlier; its key material is not used.
- */
-export function saveChains(server: Server): void {
-  function save(this: TLSSocket): void {
-    savedChains.set(this, this.getPeerCertificate(true));
-  }
-  server.on('keylog', (_line, socket) => socket.off('secure', save).prependListener('secure', save));
-}
-
 /**
  * Returns the peer's certificate followed by its issuers, which Node finds by name alone. The result is empty if the
  * peer sent no certificate.
@@ -46,8 +32,7 @@ export function saveChains(server: Server): void {
 export function chainOf(socket: TLSSocket): X509Certificate[] {
   const { X509Certificate: Certificate } = nodeCrypto();
   const chain = new Map<string, X509Certificate>();
-  let next: DetailedPeerCertificate | undefined = savedChains.get(socket) ?? socket.getPeerCertificate(true);
-  savedChains.delete(socket);
+  let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
   // A root is its own issuer.
   for (; next?.raw !== undefined && !chain.has(next.fingerprint256); next = next.issuerCertificate)
     chain.set(next.fingerprint256, new Certificate(next.raw));
