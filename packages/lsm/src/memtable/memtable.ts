@@ -80,8 +80,8 @@ export class Memtable extends MemtableView {
   /** A Bloom filter over the keys, so that a lookup of an absent key can skip the tree search. */
   readonly #filter: Uint8Array;
   /**
-   * A direct-mapped hash index. Each slot holds 1 + the ref of the newest entry of the key that was last inserted or
-   * found with that hash.
+   * A direct-mapped hash index. A slot is two words: 1 + the ref of the newest entry of the key that was last inserted or
+   * found there, and that key's hash, which saves a lookup of another key from reading the arena.
    */
   readonly #newestByHash: Int32Array;
   /** Undefined until the first range tombstone is added. */
@@ -97,7 +97,7 @@ export class Memtable extends MemtableView {
     const { arena, nodes, filter } = typeof capacity === 'number' ? allocateMemtableMemory(capacity) : capacity;
     super({ arena, nodes, end: 0, entries: 0 });
     this.#filter = filter;
-    this.#newestByHash = new Int32Array(Math.min(MAX_HASH_SLOTS, floorPowerOfTwo(arena.byteLength / BYTES_PER_HASH_SLOT)));
+    this.#newestByHash = new Int32Array(2 * Math.min(MAX_HASH_SLOTS, floorPowerOfTwo(arena.byteLength / BYTES_PER_HASH_SLOT)));
     this.#onFree = onFree;
     this.nodes.fill(NONE, 0, NODES_START);
     filter.fill(0);
@@ -126,16 +126,26 @@ export class Memtable extends MemtableView {
 
   /** Like `find`, but first tries the hash index and the Bloom filter. `hash` is the key's `hashKey`. */
   findHashed(key: Uint8Array, keyEnd: number, version: number, hash: number): number {
-    const hashSlot = hash & (this.#newestByHash.length - 1);
-    const ref = (this.#newestByHash[hashSlot] as number) - 1;
+    const slot = this.#slotOf(hash);
+    const ref = this.#newestByHash[slot + 1] === hash ? (this.#newestByHash[slot] as number) - 1 : -1;
     const { arena } = this;
     // Versions never decrease, so no earlier entry of this key is newer than the indexed one.
     if (ref >= 0 && ref < this.published && arena.version(ref) <= version && arena.compareKey(ref, 0, key, 0, keyEnd) === 0) return ref;
     if (!this.mayContain(hash)) return -1;
     const found = this.find(key, keyEnd, version);
     // Index the result only if everything is published, because an unpublished entry could be newer.
-    if (found >= 0 && version === NEWEST && this.published === arena.end) this.#newestByHash[hashSlot] = found + 1;
+    if (found >= 0 && version === NEWEST && this.published === arena.end) this.#index(hash, found);
     return found;
+  }
+
+  #slotOf(hash: number): number {
+    return (hash << 1) & (this.#newestByHash.length - 1);
+  }
+
+  #index(hash: number, ref: number): void {
+    const slot = this.#slotOf(hash);
+    this.#newestByHash[slot] = ref + 1;
+    this.#newestByHash[slot + 1] = hash;
   }
 
   /** The bytes used by entries and tree nodes. */
@@ -233,7 +243,7 @@ export class Memtable extends MemtableView {
     const tree = treeOf(id);
     const hash = hashKey(arena.bytes, arena.keyStart(ref), arena.keyEnd(ref));
     addToLine(this.#filter, this.#lineAt(hash), hash);
-    this.#newestByHash[hash & (this.#newestByHash.length - 1)] = ref + 1;
+    this.#index(hash, ref);
     this.entries++;
     if (this.nodes[tree + ROOT] === NONE) {
       this.#createTree(id, tree, ref);

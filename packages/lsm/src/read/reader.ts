@@ -134,9 +134,9 @@ export class Reader {
     this.#found.bytes = EMPTY;
   }
 
-  /** See `Keyspace.peek`. */
+  /** See `Keyspace.peek`. A lookup of a prefix does not fill the row cache, whose rows are whole. */
   peek(lookup: PointLookup): Peek | 'unread' | undefined {
-    if (this.#find(lookup, true, true) !== undefined) return 'unread';
+    if (this.#find(lookup, !lookup.isPrefixEnough, true) !== undefined) return 'unread';
     return this.#found.exists ? this.#found : undefined;
   }
 
