@@ -11,7 +11,7 @@ import { createChannel } from '@distrokv/grpc';
 import { peer } from '@distrokv/proto';
 import { OWN_LEVEL } from '@distrokv/server';
 import { READY, TestCluster, distrokv } from '../support/cluster.ts';
-import { RELEASE_0_8, previousRelease, releasedProgram } from '../support/released.ts';
+import { previousRelease, releasedProgram } from '../support/released.ts';
 import { isSoak } from '../support/tier.ts';
 import { assertConsistent, waitForFeatureLevel } from '../support/verify.ts';
 import { waitUntil } from '../support/wait.ts';
@@ -107,23 +107,8 @@ test('three members of the previous release survive a rolling upgrade and a roll
   await client.close();
 });
 
-test('a purge is refused while a member of 0.8.0 runs, and discards no history', async (t) => {
-  const released = releasedProgram(RELEASE_0_8);
-  if ('missing' in released) return t.skip(released.missing);
-  await using cluster = await TestCluster.start(2, [], 0, released.program);
-  await using client = createClient({ endpoints: [cluster.endpoint(0)], requestTimeoutMs: 60_000 });
-  const revision = (await client.put('key', 'old')).header?.revision ?? 0;
-  await client.put('key', 'new');
-  await assert.rejects(client.purge(), /this server cannot purge/);
-  await cluster.kill(0, 'SIGTERM');
-  cluster.program = distrokv;
-  await cluster.launch(0).waitForOutput(READY);
-  await assert.rejects(client.purge(), /the purge cannot begin on member .*, because it must be upgraded first/);
-  assert.equal((await client.get('key', { revision })).count, 1);
-});
-
-test('with a members file and its secret, a held upgrade from 0.8.0 rolls back, and a finished one closes the peer port', async (t) => {
-  const released = releasedProgram(RELEASE_0_8);
+test('with a members file and its secret, a held upgrade rolls back, and a finished one closes the peer port', async (t) => {
+  const released = releasedProgram(previousRelease);
   if ('missing' in released) return t.skip(released.missing);
   await using cluster = await TestCluster.start(3, [], 0, released.program);
   const [members, secret] = [path.join(cluster.directory, 'members'), path.join(cluster.directory, 'secret')];
@@ -135,7 +120,7 @@ test('with a members file and its secret, a held upgrade from 0.8.0 rolls back, 
   const observe = (): Promise<unknown> => channel.unary(peer.Peer.methods.observe, peer.ObserveRequest.create(), { waitForReady: true });
   const load = new Load(cluster.endpoints);
   await rollingRestart(cluster, load, distrokv, [...flags, '--hold-feature-level']);
-  await rollingRestart(cluster, load, released.program, flags);
+  await rollingRestart(cluster, load, released.program, [...flags, '--hold-feature-level']);
   await observe();
   await rollingRestart(cluster, load, distrokv, flags);
   await waitUntil('the peer port is closed', () =>

@@ -47,8 +47,6 @@ export const TXN: WriteKind<pb.TxnRequest, pb.TxnResponse> = kindOf(pb.KV.method
 export const CHANGES: WriteKind<keyspb.WriteRequest, keyspb.WriteResponse> = kindOf(keyspb.Keys.methods.write, changesSummary);
 
 const MAX_UNEXPLAINED_LOSSES = 2;
-/** How long to send no places after a member has rejected one, as one of the previous release does during a rolling upgrade. */
-const NO_PLACES_MS = 60_000;
 const NO_NUMBER: keyspb.WriteId = { session: 0, slot: 0, sequence: 0 };
 
 interface Write<Q, A> {
@@ -64,7 +62,6 @@ export class Writer {
   readonly #pool: Pool;
   readonly #slots: WriteSlots;
   readonly #late: LateWrites;
-  #noPlacesUntilMs = -Infinity;
 
   constructor(pool: Pool) {
     this.#pool = pool;
@@ -113,9 +110,8 @@ export class Writer {
   /** The first write of a pipeline decides whether all carry their place. */
   #placeOf({ pipeline, position }: CallOptions): PipelinePlace | undefined {
     if (pipeline === undefined || position === undefined) return undefined;
-    const { clock, random } = this.#pool;
-    if (position === 0 && clock.monotonicMs() >= this.#noPlacesUntilMs)
-      pipeline.id ??= (random.uint32() >>> 12) * 2 ** 32 + random.uint32();
+    const { random } = this.#pool;
+    if (position === 0) pipeline.id ??= (random.uint32() >>> 12) * 2 ** 32 + random.uint32();
     return pipeline.id === undefined ? undefined : { pipeline: pipeline.id, position };
   }
 
@@ -148,9 +144,7 @@ export class Writer {
   async #recover<Q, A>(write: Write<Q, A>, id: keyspb.WriteId, error: unknown): Promise<A> {
     try {
       if (!(error instanceof ClientError)) throw error;
-      if (isRefusal(error, 'malformed-number') && write.options.pipeline?.id !== undefined)
-        this.#noPlacesUntilMs = this.#pool.clock.monotonicMs() + NO_PLACES_MS;
-      else if (isRefusal(error, 'session-not-found')) this.#slots.forget(id);
+      if (isRefusal(error, 'session-not-found')) this.#slots.forget(id);
       else if (error.maybeApplied && error.isResolvable && error.code !== 'cancelled') {
         const response = await this.#resolve(write, id, error);
         if (response !== undefined) return response;

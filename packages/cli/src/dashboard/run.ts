@@ -15,7 +15,7 @@ import type { NamedStore } from '../data-dir/flag.ts';
 import type { CommandVisit } from '../data-dir/command-visit.ts';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
-import { Gate, KEY_HEADER, refusal } from './gate.ts';
+import { Gate, refusal } from './gate.ts';
 
 const FORWARDED_HEADERS = ['authorization', 'content-type', 'content-length', 'grpc-metadata-count', READ_ONLY_HEADER] as const;
 const { timers } = createNodeEnv();
@@ -29,7 +29,6 @@ export interface DashboardOptions {
 export async function runDashboard(host: Host, store: NamedStore, { readOnly, port }: DashboardOptions): Promise<void> {
   const visit = await store.visit();
   await visit.open();
-  await checkOwner(visit, store.path);
   const signal = stopSignal(host);
   const address = (): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}/?ticket=${gate.ticket}#keys`;
   const gate: Gate = new Gate(() => host.stdout.write(`A browser has opened that address. For another browser, use ${address()}\n`));
@@ -54,19 +53,6 @@ export async function runDashboard(host: Host, store: NamedStore, { readOnly, po
   server.closeAllConnections();
 }
 
-/** Earlier releases close a connection that is not gRPC, or serve a dashboard that does not send the key. */
-async function checkOwner(visit: CommandVisit, path: string): Promise<void> {
-  const isServed = (): Promise<boolean> =>
-    ask(visit, '/dashboard/page.js')
-      .then(text)
-      .then((script) => script.includes(KEY_HEADER))
-      .catch(() => false);
-  // The first attempt may have met a change of the owner.
-  if ((await isServed()) || (await isServed())) return;
-  const advice = 'if it uses an earlier release of distrokv, upgrade it, or stop it while you look';
-  throw new CommandError('failed', `the application that has ${path} open does not serve the dashboard: ${advice}`);
-}
-
 async function forward(visit: CommandVisit, path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const left = new AbortController();
   response.on('close', () => left.abort());
@@ -79,14 +65,13 @@ async function forward(visit: CommandVisit, path: string, request: IncomingMessa
   response.end(isRefusalText(body, 'feature-level-held') ? JSON.stringify({ message: FEATURE_LEVEL_ADVICE }) : body);
 }
 
-/** Sends a request on a new connection, so that it reaches the current owner. Without `original`, it is a plain GET. */
-async function ask(visit: CommandVisit, path: string, original?: IncomingMessage, signal?: AbortSignal): Promise<IncomingMessage> {
+/** Sends a request on a new connection, so that it reaches the current owner. */
+async function ask(visit: CommandVisit, path: string, original: IncomingMessage, signal: AbortSignal): Promise<IncomingMessage> {
   const stream = new SocketStream(await visit.connect(), EMPTY, timers);
-  const request = createRequest({ method: original?.method, path, createConnection: () => stream, ...(signal && { signal }) });
+  const request = createRequest({ method: original.method, path, createConnection: () => stream, signal });
   request.setHeader('host', 'localhost');
-  for (const name of FORWARDED_HEADERS) if (original?.headers[name] !== undefined) request.setHeader(name, original.headers[name]);
-  if (original === undefined) request.end();
-  else original.pipe(request);
+  for (const name of FORWARDED_HEADERS) if (original.headers[name] !== undefined) request.setHeader(name, original.headers[name]);
+  original.pipe(request);
   return new Promise((resolve, reject) => request.on('response', resolve).on('error', reject));
 }
 

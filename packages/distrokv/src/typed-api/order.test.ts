@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { forceYields, utf8 } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { type KvError, PermanentError, type Store, bytes, connect, text } from '@distrokv/kv';
-import { NumberedWrite, REFUSAL_MARKERS, etcdserverpb as pb } from '@distrokv/proto';
+import { etcdserverpb as pb } from '@distrokv/proto';
 import { startRealServer } from '../test-support/real-server.ts';
 import { setUp, track } from '../test-support/store-fixture.ts';
 import { slowTest } from '../test-support/tier.ts';
@@ -120,20 +120,6 @@ test('whichever call a proxy delays, writes of all kinds resolve, and in their o
     ]);
     assert.deepEqual([results, await kv.get('a')], [[3, true, false, 5, true, 'conflict', 7], '4'], `call ${delayed}`);
   }
-});
-
-test('on a member that rejects the place of a write, each write waits for its predecessor', async (t) => {
-  let [inFlight, most, rejected] = [0, 0, 0];
-  const { kv } = await setUp(t, (_path, send, request) => {
-    if (request instanceof NumberedWrite && request.place !== undefined) {
-      rejected++;
-      return send('request').then(() => Promise.reject(new GrpcError('internal', REFUSAL_MARKERS['malformed-number'])));
-    }
-    most = Math.max(most, ++inFlight);
-    return send().finally(() => inFlight--);
-  });
-  const burst = (): Promise<number[]> => Promise.all(['1', '2', '3', '4'].map((value) => kv.set('a', value)));
-  assert.deepEqual([await burst(), await burst(), most, rejected], [[2, 3, 4, 5], [6, 7, 8, 9], 1, 3]);
 });
 
 test('a cancelled write that arrives late overwrites no later one, and holds up no other key', async (t) => {

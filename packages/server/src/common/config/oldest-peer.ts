@@ -3,7 +3,7 @@
 import { hexId, isEarlierRelease } from '@distrokv/base';
 import type { peer as pb } from '@distrokv/proto';
 
-export const OLDEST_PEER = { release: '0.8.0', level: 7 } as const;
+export const OLDEST_PEER = { release: '0.9.0', level: 10 } as const;
 
 /** Returns the error message with which to refuse the sender of `hello`, if its release is too old. */
 export function checkPeerRelease({ memberId, release }: pb.PeerHello): string | undefined {

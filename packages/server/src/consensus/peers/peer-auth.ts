@@ -4,7 +4,7 @@
 // proof cannot be replayed. The responder proves itself first, and signs its identity too: a process that has taken the
 // address of a member can therefore neither pose as that member, nor pass the caller on to another one.
 //
-// Members that have no secret yet, and those of the last release, cannot prove anything. The proof is therefore optional until the
+// Members that have no secret yet cannot prove anything. The proof is therefore optional until the
 // leader has seen it from every member, and has recorded that in the store (`api/tasks/peer-secret-requirement.ts`).
 // A wrong proof is never tolerated: members with different secrets would otherwise run for good with an open port.
 import type { Env } from '@distrokv/env';

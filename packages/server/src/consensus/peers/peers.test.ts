@@ -88,7 +88,7 @@ test('the handshake carries the release and the feature level, and accepts the o
 });
 
 for (const [release, level, named] of [
-  ['0.7.0', 7, '0.7.0'],
+  ['0.8.0', 7, '0.8.0'],
   ['', 7, '0.4.0 or earlier'],
   ['', 4, '0.4.0 or earlier'],
 ] as const)

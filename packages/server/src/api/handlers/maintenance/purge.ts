@@ -34,10 +34,9 @@ export function purgeHandlers(context: ServiceContext, eraser: Eraser, expiry: E
   async function isErasedEverywhere(revision: number, failure: string): Promise<boolean> {
     const { members } = store;
     for (const { id, name } of members) {
-      const { done, obstacle } = await eraser.ask(memberId(id), { revision, backupIndex: 0 }).catch((error: unknown) => {
-        const isOld = error instanceof GrpcError && error.code === 'unimplemented';
-        return { done: false, obstacle: isOld ? 'it must be upgraded first' : `it does not respond (${messageOf(error)})` };
-      });
+      const { done, obstacle } = await eraser
+        .ask(memberId(id), { revision, backupIndex: 0 })
+        .catch((error: unknown) => ({ done: false, obstacle: `it does not respond (${messageOf(error)})` }));
       const where = members.length > 1 ? ` on member ${name || hexId(memberId(id))}` : '';
       if (obstacle !== '') throw new GrpcError('failed-precondition', `${failure}${where}, because ${obstacle}`);
       if (!done) return false;
