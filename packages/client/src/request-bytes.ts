@@ -10,7 +10,7 @@ export function findWrongBytes(request: unknown): TypeError | undefined {
   if (typeof request !== 'object' || request === null) return undefined;
   const { key, value, rangeEnd, txn, changes } = request as Parts;
   let error = wrongBytes('key', key) ?? wrongBytes('value', value) ?? wrongBytes('rangeEnd', rangeEnd) ?? findInTxn(request);
-  if (Array.isArray(changes)) for (const change of changes) error ??= findWrongBytes(change);
+  if (Array.isArray(changes)) for (const each of changes as readonly keyspb.KeyChange[]) error ??= findInChange(each);
   return error ?? findWrongBytes(txn);
 }
 
@@ -26,6 +26,10 @@ function findInTxn({ compare, success, failure }: Partial<pb.TxnRequest>): TypeE
 function findInCompare(compare: pb.Compare | undefined): TypeError | undefined {
   const value = compare?.targetUnion?.case === 'value' ? compare.targetUnion.value : undefined;
   return wrongBytes('key', compare?.key) ?? wrongBytes('value', value) ?? wrongBytes('rangeEnd', compare?.rangeEnd);
+}
+
+function findInChange(change: keyspb.KeyChange | undefined): TypeError | undefined {
+  return wrongBytes('key', change?.key) ?? wrongBytes('value', change?.value);
 }
 
 function findInOperation(operation: pb.RequestOp | undefined): TypeError | undefined {

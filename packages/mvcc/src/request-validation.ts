@@ -1,5 +1,6 @@
 // Stateless validation of KV requests, which runs before they are proposed. It follows etcd's v3rpc/key.go and adds
 // size limits that etcd does not have.
+import { areSurelyDistinct } from '@distrokv/base';
 import { keyspb, type etcdserverpb as pb, type quotapb } from '@distrokv/proto';
 import { ApiError, requestTooLarge } from './api-errors.ts';
 import { isBorrowed } from './fast-path/borrowed.ts';
@@ -72,7 +73,7 @@ export function checkWrite({ txn, changes }: keyspb.WriteRequest, maxOps: number
   if (txn !== undefined) checkTxn(txn, maxOps);
   checkKeyCount(changes.length);
   for (const change of changes) checkChange(change);
-  if (txn === undefined && changes.length === 1) return;
+  if ((txn === undefined || txn.success.length === 0) && (changes.length === 1 || areSurelyDistinct(changes))) return;
   const { puts, deletedKeys, deletedRanges } = checkWrites(txn?.success ?? []);
   for (const change of changes) {
     const key = latin1(change.key);

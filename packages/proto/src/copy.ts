@@ -1,5 +1,5 @@
 // Copies of byte strings, for the reader and the writer.
-import type { Slab } from '@distrokv/base';
+import { type Slab, copyRange } from '@distrokv/base';
 
 /** Up to this length, a loop copies faster than `set`. */
 const LOOP_BYTES = 32;
@@ -13,6 +13,6 @@ export function copyOf(bytes: Uint8Array, start: number, end: number, slab: Slab
 }
 
 export function copyInto(into: Uint8Array, at: number, bytes: Uint8Array, start: number, length: number): void {
-  if (length > LOOP_BYTES) into.set(start === 0 && length === bytes.length ? bytes : bytes.subarray(start, start + length), at);
-  else for (let i = 0; i < length; i++) into[at + i] = bytes[start + i] as number;
+  if (length > LOOP_BYTES && length === bytes.length) into.set(bytes, at);
+  else copyRange(bytes, start, start + length, into, at);
 }

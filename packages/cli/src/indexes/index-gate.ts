@@ -10,6 +10,7 @@ import {
   copyMark,
   definitionKeyOf,
   isGuarding,
+  isModifiedAt,
   recordsPrefixOf,
   redefinedByWrite,
   redefinitionAdvice,
@@ -263,8 +264,8 @@ function possibleNames(request: Partial<keyspb.WriteRequest>): readonly Uint8Arr
   });
 }
 
-function unchanged({ key, modRevision: value }: Definition): pb.Compare {
-  return pb.Compare.create({ key, target: pb.CompareTarget.MOD, targetUnion: { case: 'modRevision', value } });
+function unchanged({ key, modRevision }: Definition): pb.Compare {
+  return isModifiedAt(key, modRevision);
 }
 
 function isRefusedByGuard(error: unknown): boolean {

@@ -244,7 +244,8 @@ const keyBytes = new Uint8Array(keyInts.buffer);
 function loadKey(bytes: Uint8Array, start: number, end: number): number {
   const length = end - start;
   keyInts[length >>> 2] = 0;
-  copyRange(bytes, start, end, keyBytes, 0);
+  if (length === bytes.length) keyBytes.set(bytes);
+  else copyRange(bytes, start, end, keyBytes, 0);
   let hash = length;
   for (let i = 0; 4 * i < length; i++) hash = mix(hash ^ (keyInts[i] as number));
   return mix(hash);

@@ -176,11 +176,13 @@ function inBranch(
   changes: readonly keyspb.KeyChange[],
   lookUp: IndexedLookup,
 ): Names {
+  let compared: Uint8Array | undefined;
   const unlessCompared: IndexedLookup = (bytes, start, end) => {
     const name = lookUp(bytes, start, end);
-    if (name === undefined) return undefined;
-    for (const { key, rangeEnd } of compares) if (rangeEnd.length === 0 && isDefinitionOf(name, key)) return undefined;
-    return name;
+    if (name === undefined || name === compared) return undefined;
+    if (!compares.some(({ key, rangeEnd }) => rangeEnd.length === 0 && isDefinitionOf(name, key))) return name;
+    compared = name;
+    return undefined;
   };
   let touched = NONE;
   for (const { request } of ops) touched = touchedBy(request, unlessCompared, touched);

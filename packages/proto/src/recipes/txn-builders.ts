@@ -10,6 +10,16 @@ export function isCreatedAt(key: Uint8Array, revision: number): pb.Compare {
   });
 }
 
+/** A revision of 0 requires that the key does not exist. */
+export function isModifiedAt(key: Uint8Array, revision: number): pb.Compare {
+  return pb.Compare.create({
+    key,
+    result: pb.CompareResult.EQUAL,
+    target: pb.CompareTarget.MOD,
+    targetUnion: { case: 'modRevision', value: revision },
+  });
+}
+
 export function put(key: Uint8Array, value: Uint8Array, lease = 0n): pb.RequestOp {
   return { request: { case: 'requestPut', value: pb.PutRequest.create({ key, value, lease }) } };
 }

@@ -11,7 +11,7 @@ import { equalBytes, messageOf, quote } from '@distrokv/base';
 import type { Call } from '../../api/call.ts';
 import { ConflictRetries, gaveUp } from '../../requests/conflict-retries.ts';
 import { KvError, throwAfterEffect } from '../../errors/errors.ts';
-import { type Condition, commit } from '../../spaces/commit.ts';
+import { commit } from '../../spaces/commit.ts';
 import { MAX_TXN_OPS, type Stored, readLatest } from '../../spaces/reads.ts';
 import { keptExpiry } from '../../spaces/update.ts';
 import type { DeclaredIndex } from '../definition/declared-index.ts';
@@ -32,6 +32,12 @@ export class Superseded extends Error {}
 export function ignoreSuperseded(error: unknown): undefined {
   if (error instanceof Superseded) return undefined;
   throw error as Error;
+}
+
+/** Waits until all the work has ended, also if some fails. It then rejects with an error that may have had an effect, or else the first. */
+export async function allEnded(work: readonly (Promise<unknown> | undefined)[]): Promise<void> {
+  const errors = (await Promise.allSettled(work)).flatMap((result) => (result.status === 'rejected' ? [result.reason as Error] : []));
+  if (errors.length > 0) throw errors.find((error) => error instanceof KvError && error.maybeApplied) ?? (errors[0] as Error);
 }
 
 export interface BackfillOptions<V> {
@@ -72,9 +78,7 @@ export class Backfill<V, K> {
         throw error;
       }
     };
-    const results = await Promise.allSettled(Array.from({ length: this.#options.rewriteAt === undefined ? CONCURRENT_GROUPS : 1 }, work));
-    const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as Error] : []));
-    if (errors.length > 0) throw errors.find((error) => error instanceof KvError && error.maybeApplied) ?? (errors[0] as Error);
+    await allEnded(Array.from({ length: this.#options.rewriteAt === undefined ? CONCURRENT_GROUPS : 1 }, work));
   }
 
   /** Most entries do not exist yet, so only the parts of a group that has failed read them first. */
@@ -122,8 +126,7 @@ export class Backfill<V, K> {
   /** Returns the conflict with a concurrent write, if there is one. */
   async #attempt(changes: readonly RecordChange[], how: Omit<Fill<V>, 'indexes'>, call: Call): Promise<KvError | undefined> {
     const { fill, rewriteAt, onCommit } = this.#options;
-    const { writes, duplicate, ...plan } = await planChanges(this.#table, this.#view, changes, call, { indexes: fill, ...how });
-    const conditions = changes.length === 1 ? plan.conditions : undiagnosed(plan.conditions);
+    const { conditions, writes, duplicate } = await planChanges(this.#table, this.#view, changes, call, { indexes: fill, ...how });
     const move = duplicate === undefined ? rewriteAt?.moveAfter((changes.at(-1) as RecordChange).key) : undefined;
     const [allConditions, allWrites] =
       move === undefined
@@ -151,11 +154,6 @@ export class Backfill<V, K> {
     const value = this.#table.rewritten(old);
     return { key, old, write: equalBytes(value, old.value) ? undefined : { key, value, expiry: keptExpiry(old) } };
   }
-}
-
-/** A group that fails is split whichever record has changed, so only the definition, which comes first, needs its own diagnosis. */
-function undiagnosed([definition, first, ...rest]: readonly Condition[]): Condition[] {
-  return [definition as Condition, { ...(first as Condition), alsoCompares: rest.map(({ compare }) => compare) }];
 }
 
 /** Returns whether a record is at fault, so that trying again cannot help. */

@@ -3,8 +3,8 @@
 // Invariant 1: a record has all its entries in each complete index. In one that is being built, that holds behind the backfill.
 // Invariant 2: an entry does not expire before its record. It may outlive it, so nobody trusts an entry without its record.
 // Invariant 3: an entry of a unique index passes to another record only if its owner no longer has that key.
-import { equalBytes, quote } from '@distrokv/base';
-import { KEY_EXPIRY_LEASE, etcdserverpb as pb } from '@distrokv/proto';
+import { areSurelyDistinct, equalBytes, quote } from '@distrokv/base';
+import { KEY_EXPIRY_LEASE, isModifiedAt, etcdserverpb as pb } from '@distrokv/proto';
 import type { Call } from '../../api/call.ts';
 import { decodeBorrowed } from '../../codecs/codec.ts';
 import { KvError } from '../../errors/errors.ts';
@@ -58,6 +58,9 @@ interface Unindexable<V> {
   readonly after: Entries<V>;
 }
 
+/** Adds the condition that a key is still at a mod revision, where 0 means that it is absent. */
+type Expect = (key: Uint8Array, revision: number) => void;
+
 /** Marks the changes of a backfill, which has applied the rewrite itself. */
 export interface Fill<V> {
   /** The indexes in which a record may lack entries for its old value. */
@@ -79,13 +82,20 @@ export async function planChanges<V, K>(
   const isRewriting = fill === undefined && view.state?.rewriting === true && view.state.version === table.version;
   const changes = isRewriting ? wanted.map((change) => inNewShape(table, change)) : wanted;
   const conditions = [view.condition];
+  // A backfill splits a group that fails, whichever key has changed, so its first condition stands for all.
+  const alsoCompares: pb.Compare[] = [];
+  const expect: Expect = (key, revision) => {
+    if (fill === undefined || changes.length === 1) conditions.push(unchanged(key, revision));
+    else if (conditions.length === 1) conditions.push({ ...unchanged(key, revision), alsoCompares });
+    else alsoCompares.push(isModifiedAt(key, revision));
+  };
   const writes: Write[] = [];
   const added: Entry<V>[] = [];
   const removed: Entry<V>[] = [];
   const unindexable: Unindexable<V>[] = [];
   for (const change of changes) {
     const { key, old, write } = change;
-    conditions.push(unchanged(key, old?.modRevision ?? 0));
+    expect(key, old?.modRevision ?? 0);
     if (write !== undefined) writes.push(write);
     const failed: DeclaredIndex<V>[] = [];
     const replaced = write === undefined ? undefined : oldEntries(table, view.kept, change, failed);
@@ -107,7 +117,7 @@ export async function planChanges<V, K>(
   }
   if (unindexable.length > 0) removed.push(...(await searchEntries(table, view, unindexable, call)));
   const claimed = added.filter(({ index }) => index.isUnique);
-  const duplicate = claimed.length === 0 ? undefined : await claim(table, claimed, changes, conditions, call, fill?.assumesFree);
+  const duplicate = claimed.length === 0 ? undefined : await claim(table, claimed, changes, expect, call, fill?.assumesFree);
   if (duplicate !== undefined) return { conditions, writes: [], duplicate };
   // Two records may exchange their keys in a unique index.
   const passedOn = new Set(removed.length === 0 ? [] : claimed.map(({ key }) => mapKeyOf(key)));
@@ -237,12 +247,12 @@ async function claim<V, K>(
   table: Table<V, K>,
   claimed: readonly Entry<V>[],
   changes: readonly RecordChange[],
-  conditions: Condition[],
+  expect: Expect,
   call: Call,
   assumesFree = false,
 ): Promise<IndexError | undefined> {
   const claimants = new Map<string, Entry<V>>();
-  for (const entry of claimed) {
+  for (const entry of areSurelyDistinct(claimed) ? [] : claimed) {
     const name = mapKeyOf(entry.key);
     const rival = claimants.get(name);
     if (rival !== undefined) return duplicateOf(entry, rival.change.key);
@@ -252,7 +262,7 @@ async function claim<V, K>(
   const owned: { readonly entry: Entry<V>; readonly ownerKey: Uint8Array }[] = [];
   for (const [i, entry] of claimed.entries()) {
     const pair = stored[i];
-    conditions.push(unchanged(entry.key, pair?.modRevision ?? 0));
+    expect(entry.key, pair?.modRevision ?? 0);
     if (pair !== undefined && !equalBytes(pair.value, entry.id)) owned.push({ entry, ownerKey: table.keyOf(pair.value) });
   }
   if (owned.length === 0) return undefined;
@@ -266,7 +276,7 @@ async function claim<V, K>(
     const value = write === undefined ? owners[i]?.value : 'value' in write ? write.value : undefined;
     // An owner that takes the key back must write the entry, so the condition on the entry suffices.
     if (value === undefined || !mayHave(table, entry, value)) continue;
-    conditions.push(unchanged(ownerKey, owners[i]?.modRevision ?? 0));
+    expect(ownerKey, owners[i]?.modRevision ?? 0);
     return duplicateOf(entry, ownerKey);
   }
   return undefined;

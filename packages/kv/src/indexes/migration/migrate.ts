@@ -21,8 +21,8 @@ import { prefixRange } from '../../common/key-range.ts';
 import { checkOptions } from '../../arguments/options.ts';
 import { warnIfRejected } from '../../common/promises.ts';
 import { type Condition, type Write, commit } from '../../spaces/commit.ts';
-import { scanRange } from '../../spaces/listing.ts';
-import { Backfill, Superseded, concernsRecord, ignoreSuperseded, inSteps } from '../entries/backfill.ts';
+import { type Chunk, scanRange } from '../../spaces/listing.ts';
+import { Backfill, Superseded, allEnded, concernsRecord, ignoreSuperseded, inSteps } from '../entries/backfill.ts';
 import { check, faultsOfIndexes } from './check.ts';
 import { CheckedFunctions } from '../entries/checked-functions.ts';
 import { dropEntries } from './drop.ts';
@@ -35,7 +35,7 @@ import { type State, canWrite, finished, isInvalid, isUnfinished, started, undon
 import type { Table, View } from '../definition/table.ts';
 import type { DryRunResult, MigrateOptions } from '../../api/indexes.ts';
 
-/** A crash repeats at most this many records. */
+/** A crash repeats at most two chunks. */
 const CHUNK = { mostKeys: 2000, isLatest: true } as const;
 const MAX_STARTS = 3;
 
@@ -212,8 +212,7 @@ class Migration<V, K> {
       },
     });
     const advance = await this.#progress.begin('backfill', [position.remaining], position.done);
-    for await (const { pairs, more } of scanRange(table.session, position.remaining, this.#call, CHUNK)) {
-      await backfill.run(pairs);
+    const save = async ({ pairs, more }: Chunk): Promise<void> => {
       position.done += pairs.length;
       const last = pairs.at(-1);
       if (more && last !== undefined) {
@@ -222,7 +221,19 @@ class Migration<V, K> {
         onCommit(await this.#commit(state.rewriting ? [view.condition, condition] : [view.condition], write));
       }
       advance(pairs.length, !more);
+    };
+    // While one chunk is filled, the next is read and the position after the previous one is saved, so the disk is never waited for alone.
+    const chunks = scanRange(table.session, position.remaining, this.#call, CHUNK);
+    let filled: Chunk | undefined;
+    for (let { value: chunk } = await chunks.next(); chunk !== undefined;) {
+      const saving = filled && save(filled);
+      // A rewrite moves the position itself.
+      if (state.rewriting) await saving;
+      const work = [chunks.next(), backfill.run(chunk.pairs), saving] as const;
+      await allEnded(work);
+      [filled, { value: chunk }] = [chunk, await work[0]];
     }
+    if (filled !== undefined) await save(filled);
     await this.#store(view, finished(state));
   }
 
@@ -271,7 +282,7 @@ class Migration<V, K> {
   async #commit(conditions: readonly Condition[], write: Write): Promise<number> {
     const { session } = this.#table;
     session.throwIfNotAccepting();
-    const outcome = await commit(session, conditions, [write], this.#call);
+    const outcome = await commit(session, conditions, [write], this.#call, 'always');
     if (outcome.error) throw new Superseded();
     this.#onCommit();
     return outcome.response.header?.revision ?? 0;

@@ -12,7 +12,7 @@
 // key was cancelled or replaced by a library that knows no steps, or by an import, and is deleted.
 import { EMPTY, equalBytes } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
-import { type etcdserverpb, type mvccpb } from '@distrokv/proto';
+import { isModifiedAt, type etcdserverpb, type mvccpb } from '@distrokv/proto';
 import { type QueueKeys, type Tries, encodeRecord, isStepLane, readTries, triesOfNextStep } from '@distrokv/queue-store';
 import {
   firstKeyValue,
@@ -29,7 +29,7 @@ import {
 } from '../../requests/txn-builders.ts';
 import type { Session } from '../../session/session.ts';
 import { type QueuedJob, positionOf } from '../common/lane.ts';
-import { isModifiedAt, retryOnLease } from '../common/requests.ts';
+import { retryOnLease } from '../common/requests.ts';
 import type { TxnBatcher } from '../common/txn-batcher.ts';
 
 /** What a claim takes over from the job's `tries`, and writes there. */

@@ -4,7 +4,7 @@
 // job's last error is recorded.
 import { concatBytes } from '@distrokv/base';
 import { ClientError, type etcdserverpb } from '@distrokv/client';
-import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
+import { isModifiedAt, keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import {
   type Failure,
   type JobKey,
@@ -24,7 +24,7 @@ import { KvError } from '../../errors/errors.ts';
 import type { Session } from '../../session/session.ts';
 import { keyChange } from '../../spaces/commit.ts';
 import { type ClaimedJob, releaseClaim, tryOf } from './job-claims.ts';
-import { isModifiedAt, isTooLargeError } from '../common/requests.ts';
+import { isTooLargeError } from '../common/requests.ts';
 import { keyToSend, removeLeftovers } from '../calls/send.ts';
 import type { TxnBatcher, TxnResult } from '../common/txn-batcher.ts';
 

@@ -2,13 +2,13 @@
 // jobs in `scheduler.ts`.
 import { concatBytes, equalBytes, messageOf, utf8 } from '@distrokv/base';
 import { Cron } from 'croner';
+import { isModifiedAt } from '@distrokv/proto';
 import { type QueueKeys, encodeRecord, parseRecord } from '@distrokv/queue-store';
 import type { Call } from '../../api/call.ts';
 import { put } from '../../requests/txn-builders.ts';
 import { dateAt } from '../../arguments/date.ts';
 import { checkOptions } from '../../arguments/options.ts';
 import type { Session } from '../../session/session.ts';
-import { isModifiedAt } from '../common/requests.ts';
 import { checkName, checkPriority } from './send.ts';
 import type { Schedule, ScheduleOptions } from '../../api/queue.ts';
 

@@ -1,7 +1,6 @@
 // Requests that the worker and the other parts of a queue share.
 import { EMPTY } from '@distrokv/base';
 import type { Client, Lease, etcdserverpb } from '@distrokv/client';
-import { etcdserverpb as pb } from '@distrokv/proto';
 import { type KeyRange, type QueueSwap } from '@distrokv/queue-store';
 import { retryTransient } from '../../requests/retry.ts';
 import { put, removeRange } from '../../requests/txn-builders.ts';
@@ -32,16 +31,6 @@ export function planOf({ expected, changes, claim }: QueueSwap): Plan {
 export async function applyPlan(session: Session, { conditions, changes }: Plan, options: Call): Promise<boolean> {
   const txn = { compare: conditions.map(({ compare }) => compare), success: [...changes] };
   return (await session.write(options, (call) => session.client.txn(txn, call))).succeeded;
-}
-
-/** Requires the key's mod revision to be `revision`, where 0 means that the key does not exist. */
-export function isModifiedAt(key: Uint8Array, revision: number): etcdserverpb.Compare {
-  return pb.Compare.create({
-    key,
-    result: pb.CompareResult.EQUAL,
-    target: pb.CompareTarget.MOD,
-    targetUnion: { case: 'modRevision', value: revision },
-  });
 }
 
 /** Like `retryTransient`, for a request that is pointless without `lease`. Resolves to undefined once that has ended. */

@@ -2,13 +2,13 @@
 // and advances the schedule by compare-and-swap, so each time results in exactly one job however many workers race.
 import { messageOf } from '@distrokv/base';
 import type { etcdserverpb } from '@distrokv/client';
-import { type mvccpb } from '@distrokv/proto';
+import { isModifiedAt, type mvccpb } from '@distrokv/proto';
 import { type QueueKeys, priorityLane } from '@distrokv/queue-store';
 import { retryTransient } from '../../requests/retry.ts';
 import { put, remove } from '../../requests/txn-builders.ts';
 import { dateAt } from '../../arguments/date.ts';
 import type { Session } from '../../session/session.ts';
-import { isModifiedAt, isTooLargeError } from '../common/requests.ts';
+import { isTooLargeError } from '../common/requests.ts';
 import { type StoredSchedule, decodeSchedule, encodeSchedule, nextTimeMs } from '../calls/schedules.ts';
 import { checkPriority, enqueueUnlessDuplicate, keyToSend } from '../calls/send.ts';
 import { TxnBatcher } from '../common/txn-batcher.ts';

@@ -8,12 +8,13 @@
 // etcd its windows end with a lease, seconds late. Here they run on the workers' clocks, as due times do.
 import { equalBytes } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
+import { isModifiedAt } from '@distrokv/proto';
 import { type QueueKeys, encodeRecord, parseRecord } from '@distrokv/queue-store';
 import { firstKeyValue, get, put } from '../../requests/txn-builders.ts';
 import { toPositiveMs } from '../../arguments/duration.ts';
 import { checkOptions } from '../../arguments/options.ts';
 import type { Session } from '../../session/session.ts';
-import { isModifiedAt, retryOnLease } from '../common/requests.ts';
+import { retryOnLease } from '../common/requests.ts';
 import type { TxnBatcher } from '../common/txn-batcher.ts';
 import type { WorkerSettings } from '../../api/queue.ts';
 
