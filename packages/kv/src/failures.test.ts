@@ -236,6 +236,20 @@ test('a list retries with smaller pages after a page times out', async () => {
   );
 });
 
+test('on a slow server, the pages of a list grow by steps after a timeout', async () => {
+  const all = Array.from({ length: 75 }, (_, i) => pair(`${10 + i}`, 'small', 5));
+  const limits: number[] = [];
+  const kv = storeOver({
+    async get(from, { limit = Infinity } = {}) {
+      limits.push(limit);
+      if (limit > 50) throw new ClientError('no-answer', 'no answer within 5000 ms');
+      const remaining = all.filter(({ key }) => compareBytes(key, from as Uint8Array) >= 0);
+      return pb.RangeResponse.create({ header: header(5), kvs: remaining.slice(0, limit), more: remaining.length > limit });
+    },
+  });
+  assert.deepEqual([(await kv.list().toArray()).length, limits], [75, [100, 5, 10, 20, 40]]);
+});
+
 test('an update waits for earlier updates of the same key, unless its signal aborts', async () => {
   const [requests, response] = [Promise.withResolvers<void>(), Promise.withResolvers<pb.TxnResponse>()];
   const kv = storeOver({

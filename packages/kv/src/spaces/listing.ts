@@ -301,6 +301,7 @@ export async function* scanRange(
   let revision = at === undefined ? continuesAt : checkRevision(at);
   let remaining = limitOf(options);
   let pageSize = firstKeys;
+  let hasTimedOut = false;
   if (whole === undefined || remaining === 0) return;
   const sort = reverse ? { sort: { by: 'key', descending: true } as const } : {};
   const read = async (range: Range): Promise<etcdserverpb.RangeResponse> => {
@@ -311,6 +312,7 @@ export async function* scanRange(
       if (!(error instanceof KvError && error.code === 'no-answer' && request.limit > FALLBACK_PAGE_KEYS))
         throw at === undefined ? orRolledBack(error) : error;
       pageSize = FALLBACK_PAGE_KEYS;
+      hasTimedOut = true;
       return read(range);
     }
   };
@@ -320,7 +322,8 @@ export async function* scanRange(
     if (isLatest) revision = 0;
     remaining -= kvs.length;
     if (remaining <= 0 || !more) return;
-    pageSize = Math.min(mostKeys, nextPageSize(kvs));
+    // If the server is slow, and not the values large, a return to the full size would time out on every other page.
+    pageSize = Math.min(mostKeys, nextPageSize(kvs), hasTimedOut ? 2 * pageSize : Infinity);
   }
 }
 
