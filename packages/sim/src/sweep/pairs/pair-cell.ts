@@ -153,8 +153,10 @@ async function checkRow(
   const pending = expiredKeys.flatMap((key) => [fromUtf8(key), fromUtf8(key)]);
   const changes = all.filter(({ key }) => !pending.includes(key) || pending.splice(pending.indexOf(key), 1).length === 0);
   const failure = features.includes('no quorum') ? FAILURES['no leader'] : undefined;
+  // A member forgets its tokens in a crash, and the new login is a request with a timeout of its own.
+  const logins = features.includes('authentication') && features.includes('a crash') ? 1 : 0;
   checkCalls(
-    { row, isEtcd: way === 'on etcd', failure, requestsAlone: Infinity },
+    { row: { ...row, timeouts: (row.timeouts ?? 1) + logins }, isEtcd: way === 'on etcd', failure, requestsAlone: Infinity },
     { calls: [call], changes: [changes], struckMs: startMs, requests: 0 },
   );
 }
