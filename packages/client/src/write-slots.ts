@@ -1,4 +1,6 @@
-// Hands out the numbers of writes. It opens a session when one is needed, and queues writes while none of its slots is free.
+// Hands out the numbers of exactly-once writes (writer.ts). A number consists of a write session, a slot of that session and a
+// rising sequence number. The server remembers the outcome of the last write in each slot, so a slot serves one write at a time.
+// This file opens a session when one is needed, and queues writes while none of its slots is free.
 import { GrpcError } from '@distrokv/grpc';
 import { SESSION_SLOTS, keyspb, hasEtcdPrefix } from '@distrokv/proto';
 import { ClientError } from './errors.ts';
@@ -6,11 +8,14 @@ import type { Send } from './hedged-call.ts';
 import type { Pool } from './pool.ts';
 import { type CallKind, cancelledError } from './outcome.ts';
 
-/** How long to do without a session if the server lacks the method, and if only another member may be too old. */
-const [UNSUPPORTED_MS, NOT_YET_MS] = [60_000, 1000];
+/** How long to wait before asking for a session again, if the server lacks the method. */
+const UNSUPPORTED_MS = 60_000;
+/** The same if the request has failed, or the cluster cannot open a session yet, as when another member may be too old. */
+const NOT_YET_MS = 1000;
 
 /** Without sessions, a write is of one of these kinds. */
 type Unnumbered = Extract<CallKind, 'write' | 'etcd-write'>;
+/** What a write needs before it is sent: its number or, if the server has no sessions, its kind of call. */
 export type Ticket = keyspb.WriteId | Unnumbered;
 
 interface Waiter {
@@ -23,17 +28,20 @@ export class WriteSlots {
   readonly #waiters = new Set<Waiter>();
   /** The last slot to be released is reused first, so that the server stores few. */
   readonly #free: number[] = [];
+  /** How many slots have been used so far. */
   #slots = 0;
   #sequence = 0;
+  /** The session's ID, `none` until one has been opened, or the kind of call to use while the server has no sessions. */
   #session: number | 'none' | Unnumbered = 'none';
   #isOpening = false;
+  /** When to ask a server without sessions again. */
   #nextProbeMs = 0;
 
   constructor(pool: Pool) {
     this.#pool = pool;
   }
 
-  /** Returns undefined if the caller must `wait`. A number must be released. */
+  /** Returns undefined if the caller must `wait`. If the ticket is a number, the caller must `release` it when the write has ended. */
   take(): Ticket | undefined {
     const session = this.#session;
     if (typeof session === 'number') {

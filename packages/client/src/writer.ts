@@ -2,10 +2,12 @@
 //
 // A write is sent with a number. If its response is lost, the client asks any member to resolve that number. It then either
 // rebuilds the response from the remembered outcome, or knows that the write can no longer be applied and sends it again
-// under a new number. Without such an answer, it never sends the write again. Nor does it ask unless the number is known to
-// have reached the member, because the answer would be that the write was not applied.
+// under a new number. In the second case the number is "barred": the cluster has promised never to apply it. Without such an answer,
+// the client never sends the write again. Nor does it ask if a proxy may have stripped the number from the write, because the
+// answer would then be "not applied" even for a write that was.
 //
-// A pipelined write also carries its place, with which the member keeps it in order (`server/src/consensus/replica/write-pipelines.ts`).
+// A pipeline is a series of writes that are sent without waiting, and must be applied in order. Each carries its "place", which is
+// the pipeline's ID and a position in it (`server/src/consensus/replica/write-pipelines.ts`).
 import { VarintReader } from '@distrokv/base';
 import {
   type Method,
@@ -46,7 +48,9 @@ export const DELETE: WriteKind<pb.DeleteRangeRequest, pb.DeleteRangeResponse> = 
 export const TXN: WriteKind<pb.TxnRequest, pb.TxnResponse> = kindOf(pb.KV.methods.txn, txnSummary);
 export const CHANGES: WriteKind<keyspb.WriteRequest, keyspb.WriteResponse> = kindOf(keyspb.Keys.methods.write, changesSummary);
 
+/** The limit of `Write.losses`, beyond which the write is not sent again. */
 const MAX_UNEXPLAINED_LOSSES = 2;
+/** The number of a write that carries only its place in a pipeline. */
 const NO_NUMBER: keyspb.WriteId = { session: 0, slot: 0, sequence: 0 };
 
 interface Write<Q, A> {
@@ -111,6 +115,7 @@ export class Writer {
   #placeOf({ pipeline, position }: CallOptions): PipelinePlace | undefined {
     if (pipeline === undefined || position === undefined) return undefined;
     const { random } = this.#pool;
+    // The ID has 20 + 32 random bits, so that it is a safe integer.
     if (position === 0) pipeline.id ??= (random.uint32() >>> 12) * 2 ** 32 + random.uint32();
     return pipeline.id === undefined ? undefined : { pipeline: pipeline.id, position };
   }
@@ -141,6 +146,10 @@ export class Writer {
     );
   }
 
+  /**
+   * Handles the failure of a numbered write. It returns the lost response if the write was applied, and may send the write again
+   * under a new number if it certainly was not. If the outcome stays unknown, later writes of the same keys must bar it first.
+   */
   async #recover<Q, A>(write: Write<Q, A>, id: keyspb.WriteId, error: unknown): Promise<A> {
     try {
       if (!(error instanceof ClientError)) throw error;
@@ -148,7 +157,8 @@ export class Writer {
       else if (error.maybeApplied && error.isResolvable && error.code !== 'cancelled') {
         const response = await this.#resolve(write, id, error);
         if (response !== undefined) return response;
-        // An error that the request itself provokes would come back until the timeout, and a shared store has none.
+        // The number is barred now. If the request itself provokes the error, resending it would fail again and again until the
+        // timeout, and a call to a shared store has no timeout.
         const mayBeProvoked = error.status === 'internal' || error.status === 'unknown';
         if (error.code === 'refused') throw afterBarring(error, 'refused');
         if (mayBeProvoked && ++write.losses > MAX_UNEXPLAINED_LOSSES) throw afterBarring(error, 'unreachable');
