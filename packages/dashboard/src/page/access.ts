@@ -2,11 +2,15 @@
 // Keys are in base64 here, and are compared as binary strings.
 import type { Account, StatusHistory } from '@distrokv/pictures';
 
+/** The signed-in user. `readOnly` is the reason why the whole dashboard is read-only, or undefined if it may make changes. */
 export type Viewer = Pick<StatusHistory, 'account' | 'readOnly'>;
+/** The keys from `from` up to, but not including, `to`. */
 type Range = readonly [from: string, to: string];
 
 /** Sorts after every binary string. */
 const END = '\u0100';
+/** The part of a key after its last slash. Removing it leaves the key's folder. */
+const LAST_SEGMENT = /[^/]*$/;
 
 /** Whether authentication is enabled and the user lacks the root role. */
 export function isTenant({ account }: Viewer): boolean {
@@ -19,27 +23,28 @@ export function canWriteKey(viewer: Viewer, key: string): boolean {
 
 /** Whether the user may write every key with the prefix. */
 export function canWriteAll(viewer: Viewer, prefix: string): boolean {
-  return covers(writable(viewer), rangeOf(atob(prefix)));
+  return covers(writable(viewer), prefixRange(atob(prefix)));
 }
 
 /** Whether the user may write at least one key with the prefix. */
 export function canWriteSome(viewer: Viewer, prefix: string): boolean {
-  const [start, end] = rangeOf(atob(prefix));
+  const [start, end] = prefixRange(atob(prefix));
   return writable(viewer).some(([from, to]) => from < end && start < to);
 }
 
 /** Returns the deepest folder that contains all keys that the user may read. */
 export function homeFolder(viewer: Viewer): string {
   const ranges = rangesOf(viewer.account, 'canRead');
-  let folder = ranges[0]?.[0].replace(/[^/]*$/, '') ?? '';
+  // The search starts at the folder of the first readable key, and climbs toward the top level.
+  let folder = ranges[0]?.[0].replace(LAST_SEGMENT, '') ?? '';
   const containsAll = (range: Range): boolean => ranges.every((each) => covers([range], each));
-  while (folder !== '' && !containsAll(rangeOf(folder))) folder = folder.slice(0, -1).replace(/[^/]*$/, '');
+  while (folder !== '' && !containsAll(prefixRange(folder))) folder = folder.slice(0, -1).replace(LAST_SEGMENT, '');
   return btoa(folder);
 }
 
 /** Returns the prefixes that the user may read in full, which a watch requires. */
 export function readablePrefixes({ account }: Viewer): string[] {
-  const prefixes = rangesOf(account, 'canRead').filter((range) => covers([range], rangeOf(range[0])));
+  const prefixes = rangesOf(account, 'canRead').filter((range) => covers([range], prefixRange(range[0])));
   return [...new Set(prefixes.map(([from]) => btoa(from)))];
 }
 
@@ -60,12 +65,17 @@ function rangesOf(account: Account | undefined, access: 'canRead' | 'canWrite'):
   return ranges.sort(([a], [b]) => (a < b ? -1 : Number(a > b)));
 }
 
-function rangeOf(prefix: string): Range {
+/**
+ * Returns the range of all keys with a prefix. As in etcd, the end is the prefix with its last byte incremented. Trailing 0xff bytes
+ * cannot be incremented, so they are dropped first.
+ */
+function prefixRange(prefix: string): Range {
   const stem = prefix.replace(/\xff+$/, '');
   return [prefix, stem === '' ? END : stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1)];
 }
 
-/** `ranges` must be sorted. */
+/** Whether `ranges`, which must be sorted by their first keys, together contain every key from `start` to `end`. */
 function covers(ranges: readonly Range[], [start, end]: Range): boolean {
+  // All keys from `start` up to `reached` are covered. A range extends that stretch only if it leaves no gap.
   return ranges.reduce((reached, [from, to]) => (from <= reached && to > reached ? to : reached), start) >= end;
 }

@@ -40,6 +40,7 @@ export class CallError extends Error {
   }
 }
 
+/** Turns the server's error message into a full sentence, and classifies it. `httpStatus` is 0 for an error inside a stream. */
 export function errorOfServer(message: string, httpStatus = 0): CallError {
   const refusal = refusalOf(message);
   const code = refusal?.code;
@@ -53,11 +54,14 @@ export function errorOfServer(message: string, httpStatus = 0): CallError {
 function explain({ code, detail }: Refusal): string | undefined {
   if (SIZE_REFUSALS.includes(code)) return TOO_LARGE;
   if (code === 'bypasses-index') return explainIndexGuard(detail);
-  // A detail says more than the explanation would.
+  // If the server has added a detail to the standard text, its own message says more than the general explanation would.
   return detail === '' ? EXPLANATIONS[code] : undefined;
 }
 
-/** The server's advice is meant for a program. Each of its two texts quotes the prefix of the space. */
+/**
+ * Rewords the refusal of a write that would bypass the indexes of a space, because the server's advice is meant for a program. The
+ * server has two such texts, and the patterns extract the prefix of the space from each.
+ */
 function explainIndexGuard(advice: string): string | undefined {
   const [, name] = /^only .* the definition of the indexes of "(.*)\/"; /s.exec(advice) ?? [];
   if (name !== undefined)

@@ -50,6 +50,7 @@ export type ConnectionView =
   | { readonly state: 'refused'; readonly reason: string }
   | ({ readonly state: 'open' } & ClusterState);
 
+/** Holds the `view` that the whole page renders, and calls `onChange` after that has changed. */
 export class Connection {
   view: ConnectionView = { state: 'opening' };
   onChange: () => void = () => undefined;
@@ -84,7 +85,7 @@ export class Connection {
     const fail = (cause: unknown): never => {
       throw new CallError('unanswered', stoppedCommandAdvice() ?? `${this.#history?.from ?? 'This member'} is unreachable.`, { cause });
     };
-    // A range with a limit would otherwise count the keys after it, for each page of a scan.
+    // Without this header, a range with a limit would also count all keys after the limit, for each page of a scan.
     const headers = { ...this.#headers, 'grpc-metadata-count': 'none' };
     const response = await fetch(`/dashboard/${name}`, { method: 'POST', headers, body: json }).catch(fail);
     // The token has expired. The stream's rejection brings up the sign-in form.
@@ -194,6 +195,10 @@ export class Connection {
   #samples: readonly Sample[] = [];
   #leaders: readonly LeaderChange[] = [];
 
+  /**
+   * A stream begins with `past`, the history so far, which `sample` and `leader` events extend. Each `pulse` is the current status
+   * of the cluster, and produces a new view. Its field `film` is a new recording of log replication, if there is one.
+   */
   #handleEvent(event: StatusEvent): void {
     this.#lastEventMs = performance.now();
     switch (event.kind) {
@@ -267,7 +272,8 @@ async function* readLines(body: ReadableStream<Uint8Array>): AsyncGenerator<read
 }
 
 async function readError(response: Response): Promise<CallError> {
-  const [text, { status }] = [await response.text(), response];
+  const text = await response.text();
+  const { status } = response;
   try {
     const { error, message } = JSON.parse(text) as { error?: string | { message: string }; message?: string };
     return errorOfServer(message ?? (typeof error === 'object' ? error.message : (error as string)), status);

@@ -1,5 +1,6 @@
-// The key that `distrokv dashboard` demands with every request for data. The page gets it for the ticket in the address that the
-// command has printed (packages/cli/src/dashboard/gate.ts). A server's dashboard needs none.
+// The entry key is a secret that the command `distrokv dashboard` demands with every request for data. The command prints an address
+// that contains a ticket, and the page exchanges that ticket for the entry key (packages/cli/src/dashboard/gate.ts). The dashboard
+// that a server serves needs no entry key.
 
 const HEADER = 'x-distrokv-key';
 /** Local storage is shared with the user's other tabs, and unlike a cookie not with other ports. */

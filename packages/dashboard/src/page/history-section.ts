@@ -37,16 +37,17 @@ export function HistorySection({ state }: { readonly state: ClusterState }): JSX
   const gaps = leaderlessPeriods(leaders, timeWindow);
   const marks = gaps.map(({ at }) => at);
   const rate = (value: number | undefined): Measure => [formatNumber(value ?? 0), '/s'];
+  /** Each of `lines` picks one series from the samples. The vertical axis reaches at least `minAxisTop`. */
   const chartRow = (
     name: string,
     caption: string,
     lines: readonly ((sample: Sample) => number | undefined)[],
     format: Formatter,
-    minTop: number,
+    minAxisTop: number,
   ): JSX.Element => {
     const series = lines.map((line) => slotsOf(samples, timeWindow, line));
     const newest = lines[0] && samples.at(-1) ? lines[0](samples.at(-1) as Sample) : undefined;
-    const top = roundAxisMax(series.flat(), minTop);
+    const top = roundAxisMax(series.flat(), minAxisTop);
     const draw = (width: number): Shape =>
       lineChart({ lines: series, top, topLabel: measureText(format(top)), marks }, width, `${name}: ${measureText(format(newest))}`);
     const figure: Measure = newest === undefined ? ['–', ''] : format(newest);
@@ -110,10 +111,12 @@ function slotsOf(
   return slots.map((each, i) => each ?? (slots[i + 1] === undefined ? undefined : slots[i - 1]));
 }
 
+/** Returns the stretch of the time axis, from 0 to 1, during which each leader in the window was in office. */
 export function leaderTerms(state: Pick<ClusterState, 'leaders' | 'status'>, timeWindow: TimeWindow): LeaderTerm[] {
   const { leaders, status } = state;
   return leaders.flatMap(({ id, term, atMs }, i) => {
     const next = leaders[i + 1];
+    // A leadership ends where the time without a leader begins: the pause before the next leader, or the current outage.
     const lostMs = next ? next.atMs - next.pauseMs : status.leaderlessMs === undefined ? Infinity : status.atMs - status.leaderlessMs;
     const to = Math.min(1, positionOf(lostMs, timeWindow));
     return to <= 0 ? [] : [{ name: nameOf(state, id), term, from: Math.min(to, Math.max(0, positionOf(atMs, timeWindow))), to }];

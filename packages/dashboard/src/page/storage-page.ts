@@ -42,7 +42,7 @@ export function StoragePage({ state, connection }: PageProps): JSX.Element | nul
   );
 }
 
-/** A string is the error message from the server. */
+/** A string is the error message from the server. `isLagging` means that writes have stalled for compaction since the previous poll. */
 type PollResult = string | { readonly report: StorageReport; readonly isLagging: boolean };
 
 /** Polls every second while the tab is visible. Returns a function that stops polling. */

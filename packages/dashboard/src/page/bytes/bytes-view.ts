@@ -8,8 +8,10 @@ import { decodeUtf8, toBytes } from '../keys/bytes.ts';
 import { describeCbor, hexDump, indentJson } from './formats.ts';
 import { isEscape, visibleCharacters } from './names.ts';
 
-/** A browser takes seconds to lay out much more. */
+/** A longer value is cut, because a browser takes seconds to lay out much more than this. */
 const MAX_SHOWN_BYTES = 128 << 10;
+/** Any control character except a tab, a line feed and a carriage return. */
+const CONTROL_CHARACTER = /[^\P{Cc}\t\n\r]/u;
 
 interface Format {
   readonly label: string;
@@ -26,7 +28,7 @@ interface BytesViewProps {
 
 export function BytesView({ value, name }: BytesViewProps): JSX.Element {
   const [preferred, setPreferred] = useState<string>();
-  // The page renders several times a second, and Preact skips an element that it has seen.
+  // The page renders several times a second. Preact skips an element that is the same object as before, so this one is memoized.
   return useMemo(() => {
     const bytes = toBytes(value);
     const formats = formatsOf(bytes);
@@ -51,29 +53,36 @@ export function BytesView({ value, name }: BytesViewProps): JSX.Element {
   }, [value, name, preferred]);
 }
 
-/** The first format is the default. */
+/**
+ * Returns the formats that suit a value, with the default first. JSON leads if the value is a JSON object or array. CBOR precedes text
+ * and hex only if the value is binary, and hex precedes text only if the value is not UTF-8. A value that is cut gets only text and hex.
+ */
 function formatsOf(bytes: Uint8Array): Format[] {
   const shown = bytes.subarray(0, MAX_SHOWN_BYTES);
-  const [text, isWhole] = [decodeUtf8(bytes), shown.length === bytes.length];
-  const isBinary = text === undefined || /[^\P{Cc}\t\n\r]/u.test(text);
+  const text = decodeUtf8(bytes);
+  const isWhole = shown.length === bytes.length;
+  const isBinary = text === undefined || CONTROL_CHARACTER.test(text);
   const json = isWhole && text !== undefined ? indentJson(text) : undefined;
   const cbor = isWhole ? describeCbor(bytes) : undefined;
-  const decoded = cbor === undefined ? [] : [{ label: 'CBOR', note: 'The bytes are decoded as CBOR.', content: () => cbor }];
+  const asCbor = cbor === undefined ? [] : [{ label: 'CBOR', note: 'The bytes are decoded as CBOR.', content: () => cbor }];
   const jsonNote = json === text ? '' : 'The indentation is not part of the value.';
-  const plain = [
+  const asTextAndHex = [
     { label: 'text', content: () => markEscapes(shown) },
     { label: 'hex', content: () => hexDump(shown) },
   ];
   return [
     ...(json === undefined ? [] : [{ label: 'JSON', note: jsonNote, content: () => markEscapes(utf8(json)) }]),
-    ...(isBinary ? decoded : []),
-    ...(text === undefined ? plain.reverse() : plain),
+    ...(isBinary ? asCbor : []),
+    ...(text === undefined ? asTextAndHex.reverse() : asTextAndHex),
     // Plain text can be CBOR by accident, as `bob` is.
-    ...(isBinary ? [] : decoded),
+    ...(isBinary ? [] : asCbor),
   ];
 }
 
-/** Keeps lines and tabs. An escape is marked, so that it differs from the same characters in the value. */
+/**
+ * Renders bytes as text, with real line feeds and tabs. Any other unprintable character becomes an escape such as `\xff`, which is
+ * highlighted so that it differs from the same four characters in the value.
+ */
 function markEscapes(bytes: Uint8Array): ComponentChildren {
   const runs: { text: string; readonly isEscaped: boolean }[] = [];
   for (const escaped of visibleCharacters(bytes)) {

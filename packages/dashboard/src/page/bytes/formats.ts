@@ -5,7 +5,19 @@ import { quoteString } from './names.ts';
 
 /** Deeper levels are not indented further, or the text would grow with the square of the depth. */
 const MAX_INDENT = 32;
+/** Matches a string, an empty array, an empty object, a punctuation mark, or a bare word such as a number or `true`. */
 const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|\[\s*\]|\{\s*\}|[[\]{},:]|[^\s"[\]{},:]+/g;
+const STARTS_WITH_BRACKET = /^\s*[[{]/;
+
+/** The CBOR tags whose meaning is shown (RFC 8949 §3.4). A bignum is a byte string n, which stands for n or, if negative, -1 - n. */
+const TAG_EPOCH_SECONDS = 1;
+const TAG_POSITIVE_BIGNUM = 2;
+const TAG_NEGATIVE_BIGNUM = 3;
+/** A byte string in diagnostic notation, such as `h'01ff'`. It captures the hexadecimal digits. */
+const BYTE_STRING = /^h'(\w+)'$/;
+
+/** A line of a hex dump shows 16 bytes. */
+const DIGITS_PER_LINE = 32;
 
 export function isJson(text: string): boolean {
   try {
@@ -18,7 +30,7 @@ export function isJson(text: string): boolean {
 
 /** Returns undefined unless the text is a JSON object or array. Only white space changes, so numbers and order stay as stored. */
 export function indentJson(text: string): string | undefined {
-  if (!/^\s*[[{]/.test(text) || !isJson(text)) return undefined;
+  if (!STARTS_WITH_BRACKET.test(text) || !isJson(text)) return undefined;
   let depth = 0;
   const format = (token: string): string => {
     if (token === '[' || token === '{') return token + newLine(++depth);
@@ -30,6 +42,8 @@ export function indentJson(text: string): string | undefined {
 
 /** Returns the diagnostic notation of RFC 8949, or undefined unless the bytes are exactly one item of CBOR. */
 export function describeCbor(bytes: Uint8Array): string | undefined {
+  // The token of an array or a map holds its number of entries, which `list` relies on. An item of indefinite length has no such
+  // number, so the tokenizer is told to reject it.
   const tokens = new Tokenizer(bytes, { allowBigInt: true, allowUndefined: true, allowIndefinite: false });
   const item = (depth: number): string => {
     const token = tokens.next();
@@ -53,20 +67,21 @@ export function describeCbor(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Adds the meaning of a date or a large integer as a comment. */
+/** Formats a tag with its content, and adds the meaning of a date or a large integer as a comment, as in `2(h'0100') / 256 /`. */
 function describeTagged(tag: number, content: string): string {
-  const digits = /^h'(\w+)'$/.exec(content)?.[1];
+  const digits = BYTE_STRING.exec(content)?.[1];
   const meanings: Record<number, () => unknown> = {
-    1: () => new Date(Math.round(1000 * Number(content))).toJSON(),
-    2: () => digits && BigInt(`0x${digits}`),
-    3: () => digits && -1n - BigInt(`0x${digits}`),
+    [TAG_EPOCH_SECONDS]: () => new Date(Math.round(1000 * Number(content))).toJSON(),
+    [TAG_POSITIVE_BIGNUM]: () => digits && BigInt(`0x${digits}`),
+    [TAG_NEGATIVE_BIGNUM]: () => digits && -1n - BigInt(`0x${digits}`),
   };
   const meaning = meanings[tag]?.() as string | bigint | null | undefined;
   return `${tag}(${content})${meaning === undefined || meaning === null ? '' : ` / ${meaning} /`}`;
 }
 
+/** Returns two digits for each byte. Every byte but the last is followed by a space, or by a line break at the end of its line. */
 export function hexDump(bytes: Uint8Array): string {
-  return hex(bytes).replace(/..(?!$)/g, (pair, at: number) => pair + (at % 32 === 30 ? '\n' : ' '));
+  return hex(bytes).replace(/..(?!$)/g, (pair, at: number) => pair + ((at + pair.length) % DIGITS_PER_LINE === 0 ? '\n' : ' '));
 }
 
 function newLine(depth: number): string {

@@ -2,7 +2,7 @@
 import { escapeCodePoint, escapedCharacters, hex, readTuple, utf8 } from '@distrokv/base';
 import { toBytes } from '../keys/bytes.ts';
 
-/** No type code of a tuple is higher. */
+/** Each part of a `tuple()` key begins with a byte that gives its type. None is higher than this. */
 const MAX_TYPE_CODE = 0x27;
 /** U+2800 is the blank Braille pattern. */
 const INVISIBLE = /[\p{Default_Ignorable_Code_Point}\u2800]/u;
@@ -20,9 +20,11 @@ export function displayString(text: string): string {
  * `orders/⟨"ada", 7⟩`.
  */
 export function displayName(base64: string, folder = ''): string {
-  const [bytes, start] = [toBytes(base64), atob(folder).length];
+  const bytes = toBytes(base64);
+  const start = atob(folder).length;
   const { offset = bytes.length, text = '' } = findTuple(bytes) ?? {};
-  // A browser shows a run of spaces as one, and none at the ends.
+  // A literal `⟨` is escaped, so that text cannot pass for a tuple. So is a space at either end or after another space, because a
+  // browser would not show it.
   return (escapeBytes(bytes.subarray(start, offset)).replaceAll('⟨', '\\u27e8') + text).replace(/^ | $|(?<= ) /g, '\\x20');
 }
 
@@ -41,13 +43,16 @@ export function isEscape(part: string): boolean {
   return part.length > 1 && part.startsWith('\\');
 }
 
-/** A key that is printable as a whole is text. In any other, a tuple begins at the first unprintable byte at the latest. */
+/**
+ * Finds the first offset from which the rest of a key decodes as a tuple. A key that is printable as a whole is text. In any other,
+ * a tuple begins at the first unprintable byte at the latest.
+ */
 function findTuple(bytes: Uint8Array): { readonly offset: number; readonly text: string } | undefined {
   const parts = [...escapedCharacters(bytes)];
-  const printable = parts.findIndex(isEscape);
-  if (printable < 0) return undefined;
-  const last = utf8(parts.slice(0, printable).join('')).length;
-  for (let offset = 0; offset <= last; offset++) {
+  const firstEscape = parts.findIndex(isEscape);
+  if (firstEscape < 0) return undefined;
+  const lastOffset = utf8(parts.slice(0, firstEscape).join('')).length;
+  for (let offset = 0; offset <= lastOffset; offset++) {
     if ((bytes[offset] as number) > MAX_TYPE_CODE) continue;
     try {
       return { offset, text: `⟨${readTuple(bytes.subarray(offset)).map(formatPart).join(', ')}⟩` };

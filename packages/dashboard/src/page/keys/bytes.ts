@@ -26,7 +26,10 @@ export function decodeUtf8(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Returns the folder that a key is directly in. A folder's name is text, so a slash inside a `tuple()` or other binary data ends none. */
+/**
+ * Returns the folder that a key is directly in. A folder's name must be UTF-8 without control characters, so a slash inside a
+ * `tuple()` or other binary data does not end a folder.
+ */
 export function parentOf(key: string): string {
   let parent = '';
   for (const name of atob(key).split('/').slice(0, -1)) {

@@ -1,4 +1,5 @@
-// The edits that have not been saved. They belong to the tab and the user, so they outlive a page, a key and a session.
+// The edits that have not been saved. They are kept in the tab's memory for each user, so they survive a visit to another page or
+// key, and a new sign-in.
 import { useState } from 'preact/hooks';
 import type { Viewer } from '../access.ts';
 import type { EditableText } from './editable.ts';
@@ -20,7 +21,7 @@ export interface DraftSlot {
 }
 
 export interface Drafts {
-  /** By the fragment of the key that is edited, or of the folder that gets a new key. */
+  /** The drafts by place. A place is the URL fragment of the key that is edited, or of the folder that gets a new key. */
   readonly all: ReadonlyMap<string, Draft>;
   at(place: string): DraftSlot;
 }

@@ -1,7 +1,10 @@
 // Converts a value to the text of a text area and back. A text area turns every carriage return into a line feed.
 import { decodeUtf8, toBytes } from './bytes.ts';
 
+/** The symbol that the editor shows for a carriage return, in a value that mixes line endings. */
 const CARRIAGE_RETURN = '↵';
+/** A carriage return or a line feed that is not part of a CRLF pair. */
+const LONE_CR_OR_LF = /\r(?!\n)|(?<!\r)\n/;
 
 export interface EditableText {
   readonly text: string;
@@ -16,7 +19,7 @@ export function editableText(base64 = ''): EditableText | undefined {
   const value = decodeUtf8(toBytes(base64));
   if (value === undefined) return undefined;
   if (!value.includes('\r')) return { text: value, stored: (edited) => edited };
-  if (!/\r(?!\n)|(?<!\r)\n/.test(value))
+  if (!LONE_CR_OR_LF.test(value))
     return { text: value.replaceAll('\r', ''), note: 'Every line ends in CRLF.', stored: (edited) => edited.replaceAll('\n', '\r\n') };
   if (value.includes(CARRIAGE_RETURN)) return undefined;
   return {

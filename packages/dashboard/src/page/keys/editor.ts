@@ -15,7 +15,7 @@ const ROWS = { least: 4, most: 24 } as const;
 export interface EditorProps {
   readonly store: StoreClient;
   readonly actions: Actions;
-  /** It is undefined for a new key, whose name is in the draft. */
+  /** The key, in base64. It is undefined for a new key, whose name is in the draft. */
   readonly id: string | undefined;
   readonly draft: Draft;
   readonly setDraft: DraftSlot['setDraft'];
@@ -26,11 +26,13 @@ export interface EditorProps {
 export function Editor({ store, actions, id, draft, setDraft, onAnswer }: EditorProps): JSX.Element {
   const { base, original, text, name } = draft;
   const save = async (run: Run): Promise<string> => {
-    const [key, value] = [id ?? toBase64(name ?? ''), original.stored(text)];
+    const key = id ?? toBase64(name ?? '');
+    const value = original.stored(text);
     const doubt = await doubtAbout(store, key, base, value);
     const risk = 'An application that reads this key or lists its folder may fail.';
     if (doubt !== undefined) await run.ask({ title: doubt, detail: risk, agree: 'Save anyway' });
     const { succeeded: isSaved, current } = await store.replace(key, base, toBase64(value));
+    // After a conflict, the draft is based on the current version, so that saving again replaces that.
     if (isSaved) setDraft(undefined);
     else if (id !== undefined) setDraft({ base: current });
     onAnswer(current, isSaved);
@@ -78,12 +80,16 @@ export function Editor({ store, actions, id, draft, setDraft, onAnswer }: Editor
   );
 }
 
-/** A value must stay JSON or CBOR if it was. A new key is compared with a key of the nearest folder. */
+/**
+ * Returns a warning that the user must confirm before saving, if the value seems to have the wrong format. A value should stay JSON
+ * or CBOR if it was. A new key has no earlier value, so it is compared with a key of the nearest folder.
+ */
 async function doubtAbout(store: StoreClient, key: string, base: KeyValue | undefined, value: string): Promise<string | undefined> {
   if (base === undefined && atob(key).endsWith('/')) return `${displayName(key)} is the name of a folder.`;
   const model = base ?? (await store.neighbor(key));
   if (model === undefined) return undefined;
-  const [subject, modelText] = [base ? 'the stored one' : `that of ${displayName(model.key)}`, decodeUtf8(toBytes(model.value))];
+  const subject = base ? 'the stored one' : `that of ${displayName(model.key)}`;
+  const modelText = decodeUtf8(toBytes(model.value));
   if (modelText === undefined) return `This value is text, but ${subject} is binary.`;
   // A single digit is CBOR too, so JSON comes first.
   if (isJson(modelText)) return isJson(value) ? undefined : `This value is not valid JSON, but ${subject} is.`;

@@ -1,6 +1,6 @@
 // Exports the keys, values and expiries of a folder as CSV or JSON, with the fields of `distrokv export`. A key or value
-// that is not valid UTF-8 is written as base64 in a separate field. As there, the jobs of groups come last, in the order in
-// which they must be created.
+// that is not valid UTF-8 is written as base64 in a separate field. As with that command, the keys of queue jobs that belong to a
+// group come last, sorted by create revision, which is the order in which an import must create them.
 import { groupOfKey } from '@distrokv/queue-store';
 import type { ExpiringPair } from './store-client.ts';
 import { decodeUtf8, toBytes } from './bytes.ts';
@@ -56,9 +56,13 @@ export async function buildExportFile(
 ): Promise<ExportedFile | undefined> {
   const parts = [new Blob([header])];
   const grouped: ExpiringPair[] = [];
-  let [count, written, bytes, isComplete] = [0, 0, 0, true];
+  let count = 0;
+  let written = 0;
+  let bytes = 0;
+  let isComplete = true;
   const append = (pairs: readonly ExpiringPair[]): number => parts.push(new Blob(pairs.map((pair) => row(pair, written++ === 0))));
   for await (const pairs of pages) {
+    // A page is measured as a whole, including the jobs of groups, whose rows are written only at the end.
     bytes += new Blob(pairs.map((pair) => row(pair, false))).size;
     isComplete = bytes <= maxBytes;
     if (!isComplete) break;

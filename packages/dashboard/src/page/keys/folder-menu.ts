@@ -88,6 +88,7 @@ async function deleteFolder(store: StoreClient, folder: string, { count, revisio
       if (!run.progress(`${progress()} Leaving this folder stops the deletion.`)) return `${progress()} The deletion was stopped.`;
     }
     let remaining = 0;
+    // The callback records the running total. It always returns true, so that the count runs to its end.
     await store.count(folder, (found) => (remaining = found) >= 0);
     return remaining === 0
       ? progress()

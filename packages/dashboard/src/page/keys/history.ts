@@ -10,7 +10,11 @@ import type { EarlierVersion, KeyValue, StoreClient } from './store-client.ts';
 import { Author } from './author.ts';
 
 const VERSIONS_PER_PAGE = 10;
+/** An excerpt highlights at most this many bytes, and shows `CONTEXT_BYTES` on each side of them. */
 const MAX_DIFF_BYTES = 120;
+const CONTEXT_BYTES = MAX_DIFF_BYTES / 4;
+/** The UTF-8 continuation bytes at the end of a binary string. A character has at most three. */
+const TRAILING_CONTINUATION_BYTES = /[\x80-\xbf]{0,3}$/;
 
 export interface HistoryProps {
   readonly store: StoreClient;
@@ -89,14 +93,17 @@ function Version({
 /** Returns an excerpt of `value` that highlights the part in which it differs from the next version. Both are binary strings. */
 function highlightDifference(value: string, next: string): (JSX.Element | string)[] {
   const shared = Math.min(value.length, next.length);
-  let [start, suffix] = [0, 0];
+  // The difference lies between the longest common prefix and the longest common suffix.
+  let start = 0;
+  let suffix = 0;
   while (start < shared && value[start] === next[start]) start++;
   while (suffix < shared - start && value.at(-1 - suffix) === next.at(-1 - suffix)) suffix++;
   const end = Math.min(value.length - suffix, start + MAX_DIFF_BYTES);
-  const [from, to] = [Math.max(0, start - MAX_DIFF_BYTES / 4), end + MAX_DIFF_BYTES / 4];
-  // A cut must not split a character, whose later bytes begin with the bits 10.
+  const from = Math.max(0, start - CONTEXT_BYTES);
+  const to = end + CONTEXT_BYTES;
+  // A cut must not split a character, so an offset inside one moves back to its first byte.
   const boundary = (at: number): number =>
-    at >= value.length ? at : at - (/[\x80-\xbf]{0,3}$/.exec(value.slice(Math.max(1, at - 2), at + 1))?.[0].length ?? 0);
+    at >= value.length ? at : at - (TRAILING_CONTINUATION_BYTES.exec(value.slice(Math.max(1, at - 2), at + 1))?.[0].length ?? 0);
   const part = (a: number, b: number): string => displayText(btoa(value.slice(boundary(a), boundary(b))));
   return [`${from > 0 ? '…' : ''}${part(from, start)}`, h('mark', {}, part(start, end)), `${part(end, to)}${to < value.length ? '…' : ''}`];
 }

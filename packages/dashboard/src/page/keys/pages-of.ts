@@ -12,6 +12,10 @@ interface Pages<T> {
   readonly footer: JSX.Element;
 }
 
+/**
+ * Loads the first page at once, and another for each click on the button `moreLabel`. `load` receives the `next` of the previous
+ * page, or undefined for the first. When the store has changed, all pages that are shown are read again and replaced together.
+ */
 export function usePages<T extends { readonly next?: string | undefined }>(
   store: StoreClient,
   folder: string,

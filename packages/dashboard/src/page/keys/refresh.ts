@@ -6,7 +6,7 @@ import { useEffect } from 'preact/hooks';
 import { POLL_INTERVAL_MS, whileVisible } from '../live/visibility.ts';
 import type { StoreClient } from './store-client.ts';
 
-/** After a slow refresh, the page rests this many times as long. */
+/** The pause after a refresh is at least this many times as long as the refresh took, which limits the load of a slow listing. */
 const REST_FACTOR = 20;
 
 /** `refresh` is taken from the first render. It resolves to false if it should be called again although nothing has changed. */
@@ -23,7 +23,7 @@ export function useRefresh(store: StoreClient, folder: string, refresh: (signal:
         await new Promise((resolve) => setTimeout(resolve, restMs));
         if (signal.aborted) return;
         const startMs = performance.now();
-        // The connection reports an outage, which must not count as work.
+        // A failed check counts as taking no time, or an outage would cause a long pause. The connection reports the outage itself.
         const tookMs = await check(signal).then(
           () => performance.now() - startMs,
           () => 0,

@@ -60,6 +60,7 @@ interface WithHeader {
   readonly header: { readonly revision: string };
 }
 
+/** Keys, prefixes and values are in base64, both in the arguments and in the results. */
 export class StoreClient {
   readonly #connection: Connection;
 
@@ -72,15 +73,19 @@ export class StoreClient {
     return this.#connection.isSignedIn;
   }
 
-  /** The server ends a folder at every slash, so from the first one that is part of a binary name, the keys are read instead. */
+  /**
+   * Returns one page of the subfolders and keys that are directly in `prefix`. The server ends a folder at every slash, but for the
+   * dashboard a slash inside binary data ends none (see `parentOf`). From the first such false folder on, the page is therefore
+   * filled with plain keys instead, up to the next real subfolder.
+   */
   async list(prefix: string, start?: string): Promise<FolderListing> {
     const listing = await this.#connection.call<FolderListing>('browse/list', { prefix, start, limit: LIST_ROWS });
-    const binary = listing.folders?.find((folder) => isDirectlyIn(prefix, folder));
-    if (binary === undefined) return listing;
-    const isBefore = (key: string): boolean => atob(key) < atob(binary);
+    const falseFolder = listing.folders?.find((folder) => isDirectlyIn(prefix, folder));
+    if (falseFolder === undefined) return listing;
+    const isBefore = (key: string): boolean => atob(key) < atob(falseFolder);
     const [folders = [], keys = []] = [listing.folders?.filter(isBefore), listing.keys?.filter(({ key }) => isBefore(key))];
     const limit = LIST_ROWS - folders.length - keys.length;
-    const { kvs = [], next } = await this.#connection.call<SearchResult>('browse/search', { prefix, start: binary, limit });
+    const { kvs = [], next } = await this.#connection.call<SearchResult>('browse/search', { prefix, start: falseFolder, limit });
     const inSubfolder = kvs.find(({ key }) => !isDirectlyIn(prefix, key));
     const rest = kvs.slice(0, inSubfolder && kvs.indexOf(inSubfolder)).map((pair) => ({ ...pair, value: '' }));
     return { folders, keys: [...keys, ...rest], next: inSubfolder?.key ?? next };
@@ -129,7 +134,9 @@ export class StoreClient {
    * false. Returns the revision at which the keys were counted.
    */
   async count(prefix: string, onProgress: (count: number, isComplete: boolean) => boolean): Promise<string> {
-    let [count, start, revision]: [number, string | undefined, string] = [0, undefined, '0'];
+    let count = 0;
+    let start: string | undefined;
+    let revision = '0';
     do {
       const response: WithHeader & { count?: string; next?: string } = await this.#connection.call('browse/count', {
         prefix,
@@ -148,7 +155,8 @@ export class StoreClient {
    * which the first page is read.
    */
   async *pages(prefix: string, limit: number, revision = '0'): AsyncGenerator<readonly KeyValue[], void> {
-    let [start, readRevision]: [string | undefined, string] = [undefined, revision];
+    let start: string | undefined;
+    let readRevision = revision;
     do {
       const response: WithHeader & SearchResult = await this.#connection.call('browse/search', {
         prefix,
@@ -174,7 +182,8 @@ export class StoreClient {
   async previous(pair: KeyValue): Promise<EarlierVersion | undefined> {
     const revision = Number(pair.mod_revision);
     if (pair.version !== '1') return this.get(pair.key, revision - 1);
-    // No read finds a deletion, and a watch runs only forward, through every version. So it starts as late as possible.
+    // This version created the key, so any earlier one ended in a deletion. Only a watch reports deletions, and it replays every
+    // version from its start on. So the search starts close to `revision`, and looks further back each time that it finds nothing.
     for (let distance = LOOKBACK_FACTOR; ; distance *= LOOKBACK_FACTOR) {
       const { deletedAt, isCompacted } = await this.#lastDeletion(pair.key, Math.max(1, revision - distance), revision);
       if (deletedAt !== undefined) return this.get(pair.key, deletedAt - 1).then((last) => last && { ...last, deletedAt });
@@ -183,7 +192,10 @@ export class StoreClient {
     }
   }
 
-  /** The key must have been created at `createdAt`, because that event ends the watch. */
+  /**
+   * Returns the revision of the key's last deletion between `from` and `createdAt`, and whether compaction has removed a part of
+   * that history. The key must have been created at `createdAt`, because that event ends the watch.
+   */
   async #lastDeletion(key: string, from: number, createdAt: number): Promise<{ deletedAt: number | undefined; isCompacted: boolean }> {
     const stop = new AbortController();
     let deletedAt: number | undefined;
@@ -278,6 +290,7 @@ export class StoreClient {
   async watchDeletions(key: string, onDeleted: (last: KeyValue) => void, signal: AbortSignal): Promise<void> {
     for (let start: string | undefined = '1'; start !== undefined;) {
       const request: object = { create_request: { key, start_revision: start, filters: ['NOPUT'], prev_kv: true } };
+      // If the start has been compacted, the server cancels the watch and names the oldest revision, at which the next one starts.
       start = undefined;
       for await (const response of this.#connection.stream<WatchResponse>('watch', request, signal)) {
         const last = response.events?.at(-1)?.prev_kv;

@@ -42,7 +42,7 @@ const SAMPLE_INTERVAL_MS = 200;
 const MAX_ROWS = 50;
 /** The limit of distinct folders per second. Changes in any further folder are attributed to the watched prefix. */
 const MAX_FOLDERS = 1_000;
-/** Its multiples are evenly spread modulo 1. */
+/** The fractional parts of its multiples are evenly spread between 0 and 1, so `#select` uses them to pick a sample from a batch. */
 const GOLDEN_RATIO = 1.618_034;
 const SECOND_MS = 1_000;
 /** Measured in base64 characters, four of which encode three bytes. */

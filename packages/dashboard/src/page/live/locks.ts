@@ -9,6 +9,9 @@ export interface LockKey {
   readonly lease?: string;
 }
 
+/** The end of a key that may be a lock's: a slash and a lease ID in hexadecimal. */
+const LEASE_SUFFIX = /\/-?[\da-f]+$/;
+
 export interface Lock {
   /** The lock's name, in base64. */
   readonly name: string;
@@ -58,10 +61,13 @@ export class LockIndex {
   /** Whether the scan has been through all keys once. */
   isComplete = false;
   readonly #first: string;
-  /** This and the keys of the maps are binary strings, which sort like keys. */
+  /** The start of the next page. Like `#first` and the keys of the maps, it is a binary string, which sorts like a key. */
   #next: string;
   readonly #keys = new Map<string, LockKey>();
-  /** The changes during the read of a page, which may be older than they are. Undefined stands for a deletion. */
+  /**
+   * The changes that the watch reports while a page is being read. The page may be older than they are, so they are applied again
+   * after it. Undefined stands for a deletion.
+   */
   #changes: Map<string, LockKey | undefined> | undefined;
 
   /** `first` is the first key of the prefix, in base64. */
@@ -71,9 +77,10 @@ export class LockIndex {
 
   observe(events: readonly WatchEvent[]): void {
     for (const { kv } of events) {
-      const [key, entry] = [atob(kv.key), lockNameOf(kv) === undefined ? undefined : kv];
+      const key = atob(kv.key);
+      const entry = lockNameOf(kv) === undefined ? undefined : kv;
       this.#set(key, entry);
-      if (/\/-?[\da-f]+$/.test(key)) this.#changes?.set(key, entry);
+      if (LEASE_SUFFIX.test(key)) this.#changes?.set(key, entry);
     }
   }
 
@@ -83,6 +90,7 @@ export class LockIndex {
     const changes = (this.#changes = new Map<string, LockKey | undefined>());
     const { kvs = [], more = false } = await read(btoa(start)).finally(() => (this.#changes = undefined));
     const end = more ? `${atob(kvs.at(-1)?.key ?? '')}\0` : undefined;
+    // The page replaces everything that was known of its range.
     for (const key of this.#keys.keys()) if (key >= start && (end === undefined || key < end)) this.#keys.delete(key);
     for (const entry of kvs) if (lockNameOf(entry) !== undefined) this.#keys.set(atob(entry.key), entry);
     for (const [key, entry] of changes) this.#set(key, entry);

@@ -54,7 +54,7 @@ async function readUntilBehind(
   const stop = new AbortController();
   const abort = (): void => stop.abort();
   signal.addEventListener('abort', abort);
-  /** The store's revision at an earlier time. */
+  /** The store's revision at an earlier time. The watch is behind if its events have not reached that revision `MAX_LAG_MS` later. */
   let mark = { atMs: Date.now(), revision: 0 };
   try {
     for await (const response of connection.stream<WatchResponse>('watch', request, stop.signal)) {

@@ -10,7 +10,10 @@ import { errorMessage } from '../text.ts';
 import { JobRows, PAGE_JOBS, type Perform } from './job-row.ts';
 import { BLOCKED_GROUPS, type BlockedGroups, type QueueClient } from './queue-client.ts';
 
-/** A listing steps over the jobs that have finished since the last compaction, so after a slow one the page rests in proportion. */
+/**
+ * A listing can be slow, because it steps over the jobs that have finished since the last compaction. The next one therefore waits
+ * `factor` times as long as the last one took, but at most `mostMs`.
+ */
 const REST = { factor: 20, mostMs: 30_000 } as const;
 /** Sorting by age makes the server scan all dead jobs, so more than this many are only listed by ID. */
 const MAX_SORTED_DEAD_JOBS = 10_000;
@@ -34,9 +37,12 @@ export function JobList({ queue, state, total, reloadCount, perform }: JobListPr
   /** Where each page after the first begins, up to the current one. */
   const [starts, setStarts] = useState<readonly Uint8Array[]>([]);
   const [showsAll, setShowsAll] = useState(false);
-  const [from, isEmpty] = [starts.at(-1), total === 0];
+  const from = starts.at(-1);
+  const isEmpty = total === 0;
   const canSort = state === 'dead' && from === undefined && total <= MAX_SORTED_DEAD_JOBS;
   const showsLatest = canSort && !showsAll;
+  // A load resolves to the jobs, or to an error message. It asks for one job more than a page has, to learn where the next one
+  // begins.
   const load = useMemo(
     () =>
       paced(async (): Promise<readonly (JobReport & Partial<ListedJob>)[] | string> =>
@@ -86,6 +92,7 @@ function retryAll(queue: QueueClient, total: number): Work {
   };
 }
 
+/** Wraps `load`, so that each call first waits out the pause that `REST` demands after the previous one. */
 function paced<T>(load: () => Promise<T>): () => Promise<T> {
   let notBeforeMs = 0;
   return async () => {

@@ -16,7 +16,7 @@ export const PAGE_JOBS = 10;
 /** The rest of a message is in the stack trace, which the opened row shows. */
 const MAX_MESSAGE_CHARS = 200;
 
-/** Returns a button that changes the queue, and then reloads it. It is undefined for a user who may not. */
+/** Returns a button that changes the queue, and then reloads it. It is undefined for a user who may not write to the queue. */
 export type Perform = ((label: string, work: Work) => JSX.Element) | undefined;
 
 interface JobRowsProps {
@@ -38,6 +38,7 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
   const [value, setValue] = useState<JSX.Element | string>('');
   const [steps, setSteps] = useState<readonly string[]>([]);
   const [waitingFor, setWaitingFor] = useState<StoredStep>();
+  // Only a job with steps has a `token`. While such a job is delayed, it may be waiting in a step, for a time or for a message.
   const readWait = async (): Promise<StoredStep | undefined> =>
     state === 'delayed' && job.token !== undefined ? (await queue.steps(job)).waitingFor : undefined;
   // If this fails, the row only lacks a fact. "Run now" reads it again.
@@ -56,6 +57,7 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
   };
   const message = failure?.message ?? '';
   const isCut = message.length > MAX_MESSAGE_CHARS;
+  // The opened row shows the stack trace, and also the whole message if that was cut and the stack trace lacks it.
   const details = [isCut && failure?.stack.includes(message) === false ? message : '', failure?.stack ?? ''].filter((text) => text !== '');
   const outcome = async (change: Promise<boolean>, result: string, obstacle = `is no longer ${state}`): Promise<string> => {
     if (await change) return `Job ${displayString(id)} ${result}.`;
@@ -111,7 +113,8 @@ function awaitedMessages({ name, messages = [name] }: StoredStep): string {
 }
 
 function runNowQuestion({ id, dueMs = 0 }: JobReport, waitingFor: StoredStep | undefined): Question {
-  const [job, step] = [`job ${displayString(id)}`, displayString(waitingFor?.name ?? '')];
+  const job = `job ${displayString(id)}`;
+  const step = displayString(waitingFor?.name ?? '');
   const lateFate = waitingFor?.messages === undefined ? 'refused' : 'left to a later wait';
   if (waitingFor?.kind === 'receive')
     return {

@@ -33,6 +33,7 @@ import type { Connection } from '../connection.ts';
 import { toBytes } from '../keys/bytes.ts';
 import type { KeyValue } from '../keys/store-client.ts';
 
+/** How many keys of each lane are read to count the blocked groups, and how many groups one page shows. */
 export const BLOCKED_GROUPS = { counted: 200, shown: 10 } as const;
 
 /** The groups whose first job is waiting out a backoff, a postponement or a step. */
@@ -53,6 +54,7 @@ interface RangeResponse {
   readonly count?: string;
 }
 
+/** The reads and changes of one queue. The logic is in `queue-store`, to which this class supplies `#source` and `#writer`. */
 export class QueueClient {
   readonly #keys: QueueKeys;
   readonly #connection: Connection;
@@ -69,15 +71,15 @@ export class QueueClient {
     },
   };
 
-  /** It leaves out the values of jobs and their results, which can be large. */
+  /** Reads for `queue-store`. It leaves out the values of jobs and their results, which can be large. */
   readonly #source: QueueSource<QueuePair> = {
     read: (range, { sort, ...options } = {}) =>
       this.#read(range, { ...options, jobGroup: undefined, ...(sort && { sortOrder: 'DESCEND' }) }),
     get: async (key, revision) => (await this.#read({ key }, { revision, keysOnly: true })).kvs[0],
     getAll: (keys, revision) => {
-      const hasValue = (key: Uint8Array): boolean =>
+      const mayBeLarge = (key: Uint8Array): boolean =>
         (this.#keys.readTodo(key) ?? this.#keys.idIn('dead', key) ?? this.#keys.idIn('result', key)) !== undefined;
-      return readKeys(this.#connection, keys, revision, hasValue);
+      return readKeys(this.#connection, keys, revision, mayBeLarge);
     },
     isOverLimit: (error) => error instanceof CallError && error.kind === 'refused',
   };
@@ -87,7 +89,7 @@ export class QueueClient {
     this.#connection = connection;
   }
 
-  /** It is false for a queue that has no key but `paused`. */
+  /** Whether the store has a queue of this name. A queue whose only key is `paused` does not count. */
   exists(): Promise<boolean> {
     return isQueue(this.#source, this.#keys.name);
   }
@@ -133,10 +135,12 @@ export class QueueClient {
 
   /** Returns the page that begins at `wantedStart`, or else the last one. Returns undefined if no group is blocked. */
   async blockedGroups(wantedStart: number): Promise<BlockedGroups | undefined> {
+    // A lane is a range of job keys in the order of their due times. This reads the jobs of groups that are due in the future.
     const options = { keysOnly: true, limit: BLOCKED_GROUPS.counted };
     const pages = await Promise.all(this.#keys.groupLanes.map((lane) => this.#read(this.#keys.laneRange(lane, Date.now() + 1), options)));
     const later = pages.flatMap(({ kvs }) => kvs).flatMap(({ key }) => this.#keys.readTodo(key) ?? []);
-    // Any other job in these ranges only has the time of a sender whose clock is ahead.
+    // `REQUEUED_TURN` marks a job that was put back after an attempt, and holds up its group. Any other job is in these ranges only
+    // because the clock of its sender is ahead.
     const firsts = later.filter(({ group }) => group?.turn === REQUEUED_TURN).sort((a, b) => a.dueMs - b.dueMs);
     const { shown } = BLOCKED_GROUPS;
     const start = Math.min(wantedStart, Math.max(0, Math.ceil(firsts.length / shown) - 1) * shown);

@@ -103,12 +103,16 @@ async function load(queue: QueueClient, hasExisted: { current: boolean }, blocke
   }
 }
 
-/** The rates of a busy queue are samples, and stay the same between them. */
+/**
+ * Measures the queue's throughput with a watch. Watching slows down a busy queue, so after a busy second the watch is stopped for a
+ * while (`QueueRates.restMs`), during which the last rates stay on the page.
+ */
 function useRates(connection: Connection, name: string): Rates | undefined {
   const [rates, setRates] = useState<Rates>();
   useEffect(() => {
     let meter: QueueRates | undefined;
     let isResting = false;
+    // `watchPrefix` passes an empty text whenever the watch is healthy, which starts a measurement.
     const onError = (errorText: string): void => {
       // A watch that was stopped may still deliver what it has buffered.
       if (isResting) return;
@@ -121,11 +125,13 @@ function useRates(connection: Connection, name: string): Rates | undefined {
     };
     let stop = watch();
     const timer = setInterval(() => {
-      const [latest, restMs = 0] = [meter?.rates(Date.now()), meter?.restMs(Date.now())];
+      const latest = meter?.rates(Date.now());
+      const restMs = meter?.restMs(Date.now()) ?? 0;
       if (latest !== undefined) setRates(latest);
       if (restMs === 0) return;
       stop();
-      [meter, isResting] = [undefined, true];
+      meter = undefined;
+      isResting = true;
       const rest = setTimeout(() => (stop = watch()), restMs);
       stop = () => clearTimeout(rest);
     }, RATES_INTERVAL_MS);

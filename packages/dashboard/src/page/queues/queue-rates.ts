@@ -1,10 +1,12 @@
-// Derives a queue's throughput from the changes of its keys.
+// Derives a queue's throughput from the changes of its keys. An unfinished job has a key under `todo/`, so a put there counts as a
+// sent job, and a deletion as a finished one. A failed attempt puts a key under `error/`, or under `dead/` or `dead-steps/` if the job
+// is given up.
 import { utf8 } from '@distrokv/base';
 import { QueueKeys } from '@distrokv/queue-store';
 import { toBytes } from '../keys/bytes.ts';
 import type { WatchEvent } from '../live/change-feed.ts';
 
-/** It reads keys from which the queue's name has been cut. */
+/** The key layout of a queue with an empty name, which parses keys from which the queue's name has been cut. */
 const UNNAMED = new QueueKeys('');
 const WINDOW_SECONDS = 5;
 /** Sending each change to a browser slows down a busy queue, so the page watches about this many per second on average. */
@@ -52,6 +54,7 @@ export class QueueRates {
       } else if (type !== 'DELETE') {
         const isDeath = folder === 'dead' || folder === 'dead-steps';
         if (isDeath || folder === 'error') totals.failed++;
+        // The deletion of the dead job's `todo` key has been counted as done.
         if (isDeath) totals.done--;
       }
     }

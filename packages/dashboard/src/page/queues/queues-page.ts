@@ -17,7 +17,7 @@ import { errorMessage } from '../text.ts';
 import { QueueClient, searchSource } from './queue-client.ts';
 import { COUNT_LABELS, QueueDetails } from './queue-details.ts';
 
-/** The search reads every key, so it then rests in proportion to the time that this took. */
+/** The search for queues reads every key. The next one therefore waits `factor` times as long as it took, and at least `leastMs`. */
 const REST = { factor: 100, leastMs: 10_000 } as const;
 /** Each row polls its counts. */
 const PAGE_ROWS = 50;
@@ -37,9 +37,10 @@ export function QueuesPage({ state, connection }: PageProps): JSX.Element {
   return h(QueueDetails, { key: name, name, connection, canWrite: canWriteAll(state.history, toBase64(`${name}/`)) });
 }
 
+/** Searches all keys that the user may read for queues, again and again while `isWanted` is true and the tab is visible. */
 function useQueueSearch({ state, connection }: PageProps, isWanted: boolean): Search {
   const [search, setSearch] = useState<Search>({ names: new Set(), keyCount: 0 });
-  /** It outlives the effect, so that returning to the table or to the tab does not end the rest. */
+  /** When the next search may start. It outlives the effect, so that returning to the table or to the tab does not cut the wait short. */
   const notBeforeMs = useRef(0);
   useEffect(() => {
     const searchOnce = async (signal: AbortSignal): Promise<void> => {

@@ -14,6 +14,7 @@ export interface DisplayedWrite {
   readonly written?: WriteResponse;
 }
 
+/** The test write's log index is known only to be above `written.after` and at most `written.upTo`, so this is a best guess. */
 export function isOwnWrite({ recording, written }: DisplayedWrite): boolean {
   return written !== undefined && writeTimingOf(recording).entry <= written.upTo;
 }
@@ -27,6 +28,7 @@ export interface WriteButtonProps {
 export function WriteButton({ connection, recording, show }: WriteButtonProps): JSX.Element {
   const [written, setWritten] = useState<WriteResponse>();
   const actions = useActions();
+  // The test write's log index is above `written.after`, so this shows the first recording of such an entry.
   useEffect(() => {
     if (written === undefined || recording === undefined || writeTimingOf(recording).entry <= written.after) return;
     show({ recording, written });
