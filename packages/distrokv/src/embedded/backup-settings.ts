@@ -8,9 +8,14 @@ import { absolutePath, isWithinDirectory } from './host/surroundings.ts';
 import type { BackupOptions } from './options.ts';
 
 const MAX_KEY_FILE_BYTES = 1 << 20;
+/** A key of 32 bytes, in hexadecimal or in base64. */
+const LOOKS_LIKE_KEY = /^([0-9a-f]{64}|[\w+/-]{43}=)$/i;
 const NOTICE_CODES = { progress: 'open-waiting', 'set-aside': 'directory-set-aside', replaced: 'replaced' } as const;
 
-/** Throws a TypeError if the options are invalid, or a KvError if the key file is. It aborts `replaced` before it warns of a successor. */
+/**
+ * Throws a TypeError if the options are invalid, or a KvError if the key file is. If a successor, which is a later start from the
+ * same backup, takes the store over, the settings abort `replaced` and then report a warning.
+ */
 export async function backupSettings(
   env: Env,
   dataDirectory: string,
@@ -68,7 +73,7 @@ function checkTarget(to: unknown): BackupPlace {
 
 async function readKeys({ fs }: Env, path: string): Promise<Uint8Array[]> {
   // An error about a missing file would print the key.
-  if (typeof path !== 'string' || /^([0-9a-f]{64}|[\w+/-]{43}=)$/i.test(path.trim()))
+  if (typeof path !== 'string' || LOOKS_LIKE_KEY.test(path.trim()))
     throw new TypeError('backup.keyFile: expected the path of a file, not its contents');
   try {
     return parseBackupKeys(await fs.readFile(path, MAX_KEY_FILE_BYTES), path);

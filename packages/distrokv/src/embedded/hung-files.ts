@@ -9,8 +9,8 @@ const DEFAULT_HUNG_MS = 30_000;
 type Close = (remainingMs?: number) => Promise<void>;
 
 /**
- * Reports a warning for each hang until the store is closed. Returns a function that makes a `close` reject because of a
- * hung call, though never of a disk that is only slow. The directory then stays locked until the call returns.
+ * Reports a warning for each hung file operation, until the store is closed or `stop` is called. `guard` wraps a `close`, so that it
+ * rejects if one operation hangs, but not if the disk is only slow. The directory then stays locked until that operation returns.
  */
 export function reportHangs(watch: FileWatch): { readonly guard: (close: Close) => Close; readonly stop: () => void } {
   const stop = watch.onHang((hang) =>

@@ -14,7 +14,8 @@ interface InProcessClientOptions {
 }
 
 /** The ID range for the keep-alive leases of a standalone member's own client. The upper four bytes spell "own_". */
-const [FIRST_LOCAL_LEASE_ID, LAST_LOCAL_LEASE_ID] = [0x6f77_6e5f_0000_0000n, 0x6f77_6e5f_ffff_ffffn];
+const FIRST_LOCAL_LEASE_ID = 0x6f77_6e5f_0000_0000n;
+const LAST_LOCAL_LEASE_ID = 0x6f77_6e5f_ffff_ffffn;
 
 /** With these, a call that has no signal goes to the member directly, past the client's failover and timers. */
 export const SOLE_MEMBER_OPTIONS: { readonly requestTimeoutMs: number; readonly canLoseResponses: boolean } = {
@@ -28,7 +29,10 @@ export function createInProcessClient(server: OwnServer, { name, env, isClustere
   return createClient({ endpoints: [name], channelTo, env, leasesEnd, sharesBuffers: true, ...(!isClustered && standaloneOptions) });
 }
 
-/** A lock names its lease before that is granted, so the IDs count up. Random ones could repeat that of a live lease. */
+/**
+ * Returns a generator of lease IDs, which count up from a random start. A lock uses the ID of its lease before the lease is granted,
+ * so the ID must be unused, whereas a random one could be that of a live lease.
+ */
 function localLeaseIds(env: Env): () => bigint {
   let count: number | undefined;
   return () => {

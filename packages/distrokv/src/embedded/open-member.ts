@@ -11,13 +11,17 @@ import { periodicSync } from './periodic-sync.ts';
 import { revokeOrphanedLeases, createInProcessClient } from './in-process-client.ts';
 import { GRACE_MS, startMember } from './start-member.ts';
 
-/** Rejects with a KvError, or with a TypeError if the options are invalid. */
+/**
+ * Opens the store in one of three ways: read-only, shared with other processes, or with a member that only this process runs.
+ * Rejects with a KvError, or with a TypeError if the options are invalid.
+ */
 export async function openMember(directory: string, options: OpenOptions): Promise<Store> {
   // An idle store does not keep the process alive. Exiting is safe, because acknowledged writes are in its files.
   const watch = FileWatch.of(withOnWarning(createNodeEnv({ isQuiet: true }), options.onWarning));
   const { env } = watch;
   const plain = await memberConfig(directory, options);
-  // The successor grants the locks anew, so their holders here must stop at once.
+  // This aborts when a later start from the same backup takes the store over. That process grants the locks anew, so their holders
+  // here must stop at once.
   const replaced = new AbortController();
   allowManyListeners(replaced.signal);
   const settings =
@@ -28,6 +32,7 @@ export async function openMember(directory: string, options: OpenOptions): Promi
   const config = { ...plain, backup, ...(backupModeOf(backup) === 'waits' && { requestTimeoutMs: TARGET_TIMEOUT_MS }) };
   const common = { env, ttlClock: options.ttlClock, limitRemedies: limitRemediesOf('open') };
   const hangs = reportHangs(watch);
+  // The process is kept alive from each `stay.begin` to its `stay.end`, so that it cannot exit while the store opens or closes.
   env.stay?.begin();
   try {
     if (options.readOnly === true) {

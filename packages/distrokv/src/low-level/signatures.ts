@@ -2,7 +2,7 @@
 import { type Check, type Checks, is } from '@distrokv/base';
 import type * as api from '@distrokv/client';
 
-/** The checks of a method's parameters, by name and in their order. */
+/** The checks of a method's parameters, by name and in their order. A method with an empty signature is not checked. */
 export type Signature = Readonly<Record<string, Check>>;
 export type Signatures<T> = { readonly [M in keyof T & string as T[M] extends (...args: never[]) => unknown ? M : never]: Signature };
 
@@ -53,6 +53,7 @@ function requiredCall<O extends api.CallOptions>(
   return is.options({ ...own, signal, timeoutMs: number }, { required, internal });
 }
 
+/** Like `requiredCall`, for a method whose options may be left out. */
 const call = <O extends api.CallOptions>(own: Parameters<typeof requiredCall<O>>[0]): Check => optional(requiredCall<O>(own));
 const options = call({});
 

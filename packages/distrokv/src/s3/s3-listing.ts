@@ -62,6 +62,10 @@ export class Listing {
     return client.send(new ListObjectsCommand({ ...common, Marker: marker }), { abortSignal });
   }
 
+  /**
+   * Records the position after a page. Throws if the listing makes no progress: an empty page is truncated but has no new
+   * continuation token, or a page does not begin after the last key.
+   */
   #advance(entries: readonly Entry[], isTruncated: boolean, token: string | undefined): void {
     const [first] = entries;
     if (first !== undefined) this.#idleTokens.clear();

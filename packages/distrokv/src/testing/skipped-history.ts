@@ -5,6 +5,10 @@ import { toMs } from '@distrokv/kv';
 import { DEFAULT_HISTORY } from '../embedded/member-config.ts';
 import type { VirtualClock } from './test-clock.ts';
 
+/**
+ * Each skip records the revision and the time at which the skip began, and then compacts to the latest such revision that is older
+ * than the default retention.
+ */
 export function ageHistoryBySkips(time: VirtualClock, client: Client): void {
   const retentionMs = toMs(DEFAULT_HISTORY, 'history');
   let samples: { readonly atMs: number; readonly revision: number }[] = [];

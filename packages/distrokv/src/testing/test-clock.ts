@@ -127,13 +127,20 @@ export class VirtualClock implements Clock, TestClock {
     return this.#advancing;
   }
 
+  /**
+   * Advances by `ms` in steps, and runs the timers that fall due. It skips ahead only after `SETTLE_MS` of steps, and leaves as much
+   * for the end. `#nowMs` excludes skipped time, so a skip brings `endMs` closer instead.
+   */
   async #step(ms: number): Promise<void> {
     let endMs = this.#nowMs + ms;
     let settledAtMs = this.#nowMs + SETTLE_MS;
     const leaseEnds = new Map<bigint, number>();
     do {
       const skippedMs = this.#nowMs >= settledAtMs && this.#areLeasesRenewed(leaseEnds) ? this.#skip(endMs - SETTLE_MS) : 0;
-      if (skippedMs > 0) [endMs, settledAtMs] = [endMs - skippedMs, this.#nowMs + SETTLE_MS];
+      if (skippedMs > 0) {
+        endMs -= skippedMs;
+        settledAtMs = this.#nowMs + SETTLE_MS;
+      }
       this.#nowMs = Math.min(endMs, this.#nowMs + STEP_MS);
       const due = [...this.#scheduled].filter(({ dueMs }) => dueMs <= this.#nowMs).sort((a, b) => a.dueMs - b.dueMs);
       for (const entry of due) if (this.#scheduled.delete(entry)) entry.run();

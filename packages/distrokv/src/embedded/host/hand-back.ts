@@ -1,5 +1,8 @@
 // Gives the files that root creates in another user's store to that user, whose application could not open it otherwise.
 // Refusing to run, as `repair` does, would break the scripts that export a copy of a store, or that call chown afterward.
+//
+// The directory is under that user's control, so root must not be tricked into giving away anything else. A file is handed over only
+// if it has appeared since `prepareHandBack`, has a name that a store uses, and has no hard link outside the store.
 import fs from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isDataFile } from '@distrokv/server';
@@ -13,7 +16,7 @@ const INNER_NAMES: readonly RegExp[] = [
   // Checkpoints, and the data that a recovery sets aside.
   /^(\d+|db|raft)$/,
   /^(LOCK|processes|address|evicted|\.gitignore)$/,
-  // A claim, and a heartbeat.
+  // The claim file and the heartbeat of a directory lock (env/src/node/lock/claim.ts).
   /^(\d+\.\d*\.[\w-]*\.\d*\.[0-9a-f]{16}|[0-9a-f]{16}\.\d+)$/,
 ];
 const isInnerName: IsOwnName = (name) => INNER_NAMES.some((pattern) => pattern.test(name));
@@ -33,6 +36,7 @@ export function prepareHandBack(dataDir: string, warn: (message: string) => void
   if (owner === undefined || owner.uid === 0) return undefined;
   const top = fs.realpathSync(dataDir);
   const { linked, foreignLinks } = followLinks(top, owner);
+  /** Visits everything in the store that root owns. `isOwn` means that a store uses that name. Returns the message of a failure. */
   const forEachOfRoot = (visit: (path: string, isOwn: boolean) => void): string | undefined => {
     try {
       walk(top, isDataFile, owner, visit);
@@ -104,7 +108,10 @@ function walk(directory: string, isOwnName: IsOwnName, owner: Owner, visit: (pat
   }
 }
 
-/** The owner can plant links meanwhile, so this checks that the opened file lies at `path`, and nowhere else. */
+/**
+ * Changes the owner of a file, and returns whether it did. The store's user can plant links meanwhile, so this first checks that the
+ * opened file lies at `path`, and has no more hard links than the `nameCount` that were found in the store.
+ */
 function give(path: string, identity: string, nameCount: number, { uid, gid }: Owner): boolean {
   const file = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK);
   try {

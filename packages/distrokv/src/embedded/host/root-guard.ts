@@ -1,5 +1,6 @@
-// Chooses the moments at which root hands its files back to a store's user (hand-back.ts): whenever that user's application
-// could be the next to need them, however the visit ends.
+// When root opens another user's store, the files that it creates must be given to that user (hand-back.ts). This file does so
+// whenever the user's application could be the next to need them: around each lock, when the store is closed, and when the process
+// exits or gets a signal.
 import type { Env, FileSystem } from '@distrokv/env';
 import { prepareHandBack } from './hand-back.ts';
 

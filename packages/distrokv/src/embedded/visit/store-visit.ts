@@ -19,7 +19,10 @@ import { OPEN_TERMS } from '../option-names.ts';
 
 /** How often a visitor that runs the member looks for an application. Another user's cannot connect to announce itself. */
 const POLL_MS = 200;
-/** The application's continuous backup resumes from the log. This is enough for the clock's ticks of many hours. */
+/**
+ * How much of the Raft log a visitor keeps, because the application's continuous backup resumes from the log. This is enough for the
+ * clock's ticks of many hours.
+ */
 const KEPT_LOG_ENTRIES = 100_000;
 
 export class StoreVisit implements LocalServer {
@@ -53,7 +56,8 @@ export class StoreVisit implements LocalServer {
     this.#root = guardRootFiles(warn, env, config.dataDirectory);
     this.env = this.#root?.env ?? env;
     const givesWay = (this.#hasApplication = watchPresence(`${directory}/processes`));
-    // The owner sweeps when it has started, and then once a second.
+    // The owner calls `sweep` when it has started, and then once a second. A visitor frees no leases there, and only hands the files
+    // that root has created back to the store's user.
     const presence = { sweep: async () => this.#root?.handBack() };
     this.#election = new Election({ env: this.env, config, directory, presence, givesWay }, () => {});
     this.#poll = env.timers.every(POLL_MS, () => void this.#election.owner?.giveWay());
@@ -93,11 +97,12 @@ export class StoreVisit implements LocalServer {
   }
 }
 
+/** Returns the configuration of `open` without history compaction, since the visitor does not know the application's retention. */
 async function configOf({ path, use, limits = {} }: VisitOptions): Promise<ServerConfig> {
   const { autoCompaction: _, ...ofOpen } = await memberConfig(path, limits);
   const config = { ...ofOpen, terms: { ...OPEN_TERMS, needsPeerPort: ': start the cluster, and use --endpoints instead of --data-dir' } };
   if (use === 'may-create') return config;
   const level = { holdsFeatureLevel: use !== 'may-raise-level', keepsRestoredHistory: true };
-  // A server's alarm may be about a quota that this member does not know.
+  // Alarms stay armed, because a server's alarm may be about a quota that this member does not know.
   return { ...config, ...level, snapshotCatchUpEntries: KEPT_LOG_ENTRIES, autoDisarm: false, servesOnlyReads: use === 'only-reads' };
 }
