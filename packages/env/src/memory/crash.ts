@@ -105,6 +105,7 @@ function applySurvivors(changes: readonly Change[], mode: CrashMode, rules: Disk
     }
     case 'reordered': {
       const keepProbability = random.float();
+      // Under the `windows` rules, directory changes go through one ordered journal, of which a prefix survives.
       const journal = new Set(rules === 'windows' ? changes.filter(({ kind }) => kind === 'directory') : []);
       for (const change of [...journal].slice(0, Math.round(keepProbability * journal.size))) change.apply();
       for (const change of changes) if (!journal.has(change)) change.scatter(keepProbability);

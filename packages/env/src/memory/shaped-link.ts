@@ -52,6 +52,7 @@ export class ShapedLink {
   drawTransitMs(bytes: number): number {
     const { delayMs, jitterMs, loss } = this.shape;
     let transitMs = delayMs + this.#random.float() * jitterMs;
+    // The first chance is that of losing any of the packets. Each further one is that of losing the retransmitted packet.
     for (let chance = 1 - (1 - loss) ** Math.ceil(bytes / PACKET_BYTES); this.#random.chance(chance); chance = loss)
       transitMs += 2 * delayMs;
     return transitMs;
@@ -62,7 +63,7 @@ export class ShapedLink {
 export class Wire {
   readonly #link: ShapedLink;
   readonly #onArrival: (segment: Uint8Array) => void;
-  /** The first is with the link. */
+  /** The segments that have not been transmitted. The first has been passed to the link, and the others wait behind it. */
   readonly #unsent: Uint8Array[] = [];
   readonly #inTransit: { readonly segment: Uint8Array; hasArrived: boolean }[] = [];
 

@@ -25,7 +25,9 @@ export function sharingLookups(resolve: Resolve, bypass: typeof getent = getent)
   const start = (key: string, name: string, options: LookupAllOptions): ((callback: Callback) => void) => {
     const waiting: Callback[] = [];
     const ended = new AbortController();
-    let [isDue, hasNewCaller] = [false, false];
+    // The bypass runs only if, since its last run, both the interval has passed and a caller has joined.
+    let isDue = false;
+    let hasNewCaller = false;
     const answer: Callback = (error, addresses) => waiting.splice(0).forEach((callback) => callback(error, addresses));
     const bypassIfDue = (): void => {
       if (!isDue || !hasNewCaller || waiting.length === 0) return;

@@ -8,6 +8,7 @@ const MOUNT_POINT = '/sys/fs/cgroup';
 /** The lowest limit, in bytes, of this process's cgroup and its ancestors; Infinity if none has one. */
 export function cgroupMemoryLimit(read: (path: string) => string = readOrEmpty): number {
   const membership = read('/proc/self/cgroup');
+  // Each line is `ID:CONTROLLERS:PATH`. In cgroup v1 the group is on the line that lists `memory`, and in v2 on the line `0::PATH`.
   const [, v1] = /^\d+:(?:[^:\n]*,)?memory(?:,[^:\n]*)?:(.*)$/m.exec(membership) ?? [];
   const [, v2] = /^0::(.*)$/m.exec(membership) ?? [];
   const limits =

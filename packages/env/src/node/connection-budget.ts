@@ -35,6 +35,7 @@ export async function connectionGuard({
   maxFiles = (await mostFiles()) ?? Infinity;
   const extra = usesReserve === true ? Math.floor(reserved() * SHARED_FRACTION) : 0;
   let barred = { host: '', untilMs: 0 };
+  /** Asks the listener to close another connection in favor of the one from `remote`, and returns whether it did. */
   const displaces = (remote: string): boolean => {
     const nowMs = monotonicMs();
     const closed = nowMs < barred.untilMs && hostOf(remote) === barred.host ? undefined : makeRoom?.();

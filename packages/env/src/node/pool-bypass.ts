@@ -4,8 +4,9 @@
 // would wait for several hashes. A thread of its own costs about 10 MiB, which a small program should not pay. So a
 // directory uses the pool until it has once found it full, and a thread from then on.
 //
-// A slow call does not show that the pool is full, since the disk or the event loop may be slow instead. Probes that need
-// no disk do. They are judged by ticks of a timer, between which the event loop collects the results.
+// A slow call does not show that the pool is full, since the disk or the event loop may be slow instead. So the pool is probed with
+// calls of `fs.access`, which need no disk. A round sends one probe at each tick of a timer, until one has returned. Between two ticks
+// the event loop collects any results, so only a full pool leaves several probes in a row unanswered.
 import fs from 'node:fs';
 import { type FileCalls, FileThread } from './file-thread.ts';
 import { monotonicMs, setTimeout } from './host-time.ts';
@@ -15,13 +16,14 @@ const PROBE_MS = 10;
 const ROUND_MS = 200;
 /** The pool is full when this many probes in a row are waiting. One alone may be on a thread that the kernel has not run yet. */
 const LATE_PROBES = 4;
-/** As many as the pool has by default. Further directories share them. */
+/** The number of file threads in a process, which is as many as the pool has by default. Further directories share them. */
 const MAX_THREADS = 4;
 
 const threads = Array.from({ length: MAX_THREADS }, () => ({ thread: undefined as FileThread | undefined, users: 0 }));
 
 export class PoolBypass {
   readonly #directory: string;
+  /** The thread that this directory has switched to, once it has found the pool full. */
   #used: (typeof threads)[number] | undefined;
   /** Whether a round is running or scheduled. */
   #isProbing = false;
@@ -47,7 +49,10 @@ export class PoolBypass {
     this.#isClosed = true;
   }
 
-  /** A call that comes too soon gets its round later, because it may be stuck in the pool and the last one to come. */
+  /**
+   * Starts a round now, or `ROUND_MS` after the start of the last one. An early round is postponed and not dropped, because the file
+   * call that asked for it may be stuck in the pool, with no later call to ask again.
+   */
   #scheduleRound(): void {
     const start = (): void => {
       this.#nextRoundMs = monotonicMs() + ROUND_MS;

@@ -49,7 +49,9 @@ export class SocketWriter {
 
   /** Passes the pending writes to the kernel or the stream. Discards them if the socket has closed. */
   flush(): void {
-    const [socket, chunks, length] = [this.#socket, this.#pending, this.#pendingBytes];
+    const socket = this.#socket;
+    const chunks = this.#pending;
+    const length = this.#pendingBytes;
     if (chunks.length === 0) return;
     this.#pending = [];
     this.#pendingBytes = 0;

@@ -77,6 +77,7 @@ export class TimerGrid {
         timer.callback();
       }
     } finally {
+      // NaN differs from every step, so `#arm` sets a new timeout even if the first due step is still the same.
       this.#armedStep = NaN;
       this.#arm();
     }

@@ -46,6 +46,7 @@ function readUsage(): ProcessUsage {
     const found = pattern.exec(text)?.[1];
     return found === undefined ? undefined : Number(found);
   };
+  // The file has two lines that begin with `IpExt`: the names of the counters, and then their values.
   const ip = [...net.matchAll(/^IpExt: (.*)/gm)].map(([, row = '']) => row.split(' '));
   const ipCounter = (name: string): number | undefined => {
     const at = ip[0]?.indexOf(name) ?? -1;

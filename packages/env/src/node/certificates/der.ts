@@ -18,6 +18,7 @@ export const tags = {
 export function der(tag: number, ...parts: readonly Uint8Array[]): Uint8Array {
   const contents = concatBytes(parts);
   const { length } = contents;
+  // A length below 0x80 takes one byte. A longer one is preceded by a byte that holds 0x80 plus the number of its bytes.
   const size = length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff];
   if (length > 0xffff) throw new RangeError(`DER item of ${length} bytes is too large`);
   return concatBytes([Uint8Array.of(tag, ...size), contents]);
@@ -42,6 +43,7 @@ export function* derItems(bytes: Uint8Array): Generator<DerItem> {
       length = 0;
       for (let i = 0; i < digits; i++) length = length * 256 + (bytes[at++] ?? NaN);
     }
+    // A missing length byte has made `length` NaN, which fails this comparison too.
     if (!(at + length <= bytes.length)) throw new RangeError('invalid DER: truncated item');
     yield { tag, contents: bytes.subarray(at, at + length), encoded: bytes.subarray(start, at + length) };
     at += length;

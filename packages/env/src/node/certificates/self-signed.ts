@@ -8,14 +8,26 @@ import { der, tags } from './der.ts';
 import { encodePem } from './pem.ts';
 
 const YEAR_MS = 365 * 24 * 3_600_000;
+/** The context-specific tags of two fields of a certificate, and of two kinds of subject alternative name. */
+const VERSION_TAG = 0xa0;
+const EXTENSIONS_TAG = 0xa3;
+const DNS_NAME_TAG = 0x82;
+const IP_ADDRESS_TAG = 0x87;
 
 const hex = (digits: string): Uint8Array => Uint8Array.from(Buffer.from(digits, 'hex'));
 const oid = (digits: string): Uint8Array => der(tags.oid, hex(digits));
 const sequence = (...parts: readonly Uint8Array[]): Uint8Array => der(tags.sequence, ...parts);
 
 const ECDSA_WITH_SHA256 = sequence(oid('2a8648ce3d040302'));
+/** The subject and issuer, O=distrokv. The OID is that of organizationName. */
 const NAME = sequence(der(tags.set, sequence(oid('55040a'), der(tags.utf8, utf8('distrokv')))));
-const [SERVER_AUTH, CLIENT_AUTH] = [oid('2b06010505070301'), oid('2b06010505070302')];
+const SERVER_AUTH = oid('2b06010505070301');
+const CLIENT_AUTH = oid('2b06010505070302');
+const BASIC_CONSTRAINTS_OID = oid('551d13');
+const KEY_USAGE_OID = oid('551d0f');
+const EXTENDED_KEY_USAGE_OID = oid('551d25');
+const SUBJECT_KEY_ID_OID = oid('551d0e');
+const SUBJECT_ALT_NAME_OID = oid('551d11');
 const DER_TRUE = der(tags.boolean, Uint8Array.of(0xff));
 /** The KeyUsage bit string: the count of unused bits, followed by digitalSignature and keyCertSign. */
 const KEY_USAGE = der(tags.bits, Uint8Array.of(2, 0x84));
@@ -32,22 +44,25 @@ export function createSelfSignedCertificate(
   // A 127-bit serial number is positive in DER without a padding byte.
   const serial = randomBytes(16);
   serial[0] = ((serial[0] as number) & 0x7f) | 0x40;
+  // Each extension is its OID, `DER_TRUE` if it is critical, and its value. The first makes the certificate a CA.
   const extensions = [
-    sequence(oid('551d13'), DER_TRUE, der(tags.octets, sequence(DER_TRUE))),
-    sequence(oid('551d0f'), DER_TRUE, der(tags.octets, KEY_USAGE)),
-    sequence(oid('551d25'), der(tags.octets, sequence(SERVER_AUTH, CLIENT_AUTH))),
-    sequence(oid('551d0e'), der(tags.octets, der(tags.octets, createHash('sha1').update(publicBytes).digest()))),
-    sequence(oid('551d11'), der(tags.octets, sequence(...[...new Set(hosts)].map(generalName)))),
+    sequence(BASIC_CONSTRAINTS_OID, DER_TRUE, der(tags.octets, sequence(DER_TRUE))),
+    sequence(KEY_USAGE_OID, DER_TRUE, der(tags.octets, KEY_USAGE)),
+    sequence(EXTENDED_KEY_USAGE_OID, der(tags.octets, sequence(SERVER_AUTH, CLIENT_AUTH))),
+    sequence(SUBJECT_KEY_ID_OID, der(tags.octets, der(tags.octets, createHash('sha1').update(publicBytes).digest()))),
+    sequence(SUBJECT_ALT_NAME_OID, der(tags.octets, sequence(...[...new Set(hosts)].map(generalName)))),
   ];
+  // The fields are the version (2 means v3), serial number, signature algorithm, issuer, validity, subject, public key and
+  // extensions.
   const contents = sequence(
-    der(0xa0, der(tags.integer, Uint8Array.of(2))),
+    der(VERSION_TAG, der(tags.integer, Uint8Array.of(2))),
     der(tags.integer, serial),
     ECDSA_WITH_SHA256,
     NAME,
     sequence(timeOf(nowMs), timeOf(nowMs + years * YEAR_MS)),
     NAME,
     publicBytes,
-    der(0xa3, sequence(...extensions)),
+    der(EXTENSIONS_TAG, sequence(...extensions)),
   );
   const signature = der(tags.bits, Uint8Array.of(0), sign('sha256', contents, privateKey));
   return {
@@ -63,8 +78,8 @@ export function hasExpired(certificate: Uint8Array, nowMs: number): boolean {
 
 function generalName(host: string): Uint8Array {
   const family = isIP(host);
-  if (family === 0) return der(0x82, utf8(host));
-  return der(0x87, family === 4 ? Uint8Array.from(host.split('.').map(Number)) : ipv6Bytes(host));
+  if (family === 0) return der(DNS_NAME_TAG, utf8(host));
+  return der(IP_ADDRESS_TAG, family === 4 ? Uint8Array.from(host.split('.').map(Number)) : ipv6Bytes(host));
 }
 
 /**

@@ -49,6 +49,7 @@ export async function canProbe(heartbeat: string, scope: string): Promise<boolea
 
 /** Whether a holder with that scope has locked this very directory on this kernel, from another network namespace. */
 export async function isInOtherNetwork(heartbeat: string, scope: string): Promise<boolean> {
+  // The network namespace is the second field of a scope.
   const withoutNetwork = (text: string): string => text.replace(/ \S+/, '');
   const own = await scopeOf(heartbeat);
   return own !== undefined && own !== scope && withoutNetwork(own) === withoutNetwork(scope);

@@ -103,6 +103,7 @@ export class Contenders {
     return dead;
   }
 
+  /** Goes through the sources of evidence in the order in which the top of this file lists them. */
   async #livenessOf(claim: Claim): Promise<Liveness> {
     const result = claim.heartbeat === undefined ? 'unknown' : await probe(claim.heartbeat);
     if (result === 'alive' || result === 'moved') return 'alive';
@@ -112,8 +113,10 @@ export class Contenders {
       // a restart gives it a new network namespace on the same kernel.
       return wantsAbstractSocket() ? await this.#livenessByTimeout(claim) : 'unreachable';
     }
+    // The heartbeat has no listener on this kernel. That is evidence only if the holder cannot be on another machine.
     if (result !== 'unknown' && (this.#isLocal || this.#isSameKernel(claim)))
       return result === 'refused' && (await this.#mayStillListen(claim)) ? 'alive' : 'dead';
+    // The heartbeat is inconclusive, so the process table decides if it can.
     if (result === 'unknown' && this.#isVisible(claim) && (claim.heartbeat !== undefined || (await isLegacyClaim(claim))))
       return (await this.#isRunning(claim)) ? 'alive' : 'dead';
     return await this.#livenessByTimeout(claim);
@@ -143,10 +146,15 @@ export class Contenders {
     return await isRunning(claim, Date.parse((await readClaimInfo(claim))?.since ?? ''));
   }
 
+  /**
+   * Judges a claim by its renewals, each of which changes the name of its heartbeat or the time of its file. After the timeout, it
+   * evicts the holder by removing the heartbeat.
+   */
   async #livenessByTimeout(claim: Claim): Promise<Liveness> {
     const stats = await stat(claim.file).catch(() => undefined);
     if (stats === undefined) return 'alive'; // The claim was just released, and the next scan will not find it.
-    const [nowMs, fingerprint] = [this.#now(), `${claim.heartbeat} ${stats.mtimeMs}`];
+    const nowMs = this.#now();
+    const fingerprint = `${claim.heartbeat} ${stats.mtimeMs}`;
     const before = this.#observations.get(claim.token);
     const observation = before?.fingerprint === fingerprint ? before : { fingerprint, sinceMs: nowMs, hasChanged: before !== undefined };
     this.#observations.set(claim.token, observation);
