@@ -18,7 +18,10 @@ export class StreamCall extends Call implements ClientStream<unknown, unknown> {
   /** Requests sent before the stream was opened. */
   #pending: Uint8Array[] = [];
   #pendingBytes = 0;
-  /** Copies of the requests so far, until the first response. The originals go back to the buffer pool. */
+  /**
+   * Copies of the requests so far, which a transparent retry sends again. The originals go back to the buffer pool. It is undefined
+   * once the call cannot be retried: after the first response, or beyond `MAX_REPLAY_BYTES`.
+   */
   #replay: Uint8Array[] | undefined = [];
   #replayBytes = 0;
   #halfClosed = false;
@@ -59,6 +62,10 @@ export class StreamCall extends Call implements ClientStream<unknown, unknown> {
     return this.#outbox.sent(isWritable);
   }
 
+  /**
+   * Sends a chunk, or queues it until the stream opens. When `#replay` is given up before a stream is open, its copies become
+   * `#pending`, because that lacks any requests that an earlier attempt has sent.
+   */
   #sendChunk(bytes: Uint8Array): boolean {
     this.#replayBytes += bytes.length;
     if (this.#replayBytes <= MAX_REPLAY_BYTES) this.#replay?.push(new Uint8Array(bytes));

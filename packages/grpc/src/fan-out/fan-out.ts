@@ -24,8 +24,11 @@ const FRAME_BYTES = 16 << 10;
 const MIN_SHARED_BYTES = 4 << 10;
 /** A run of copies is emitted as soon as it reaches this size. */
 const MAX_SHARED_BYTES = 192 << 10;
-const LARGE_BYTES = 64 << 10;
+/** The smallest allocation that the buffer pool serves, and so the least size of a chunk that comes from it. */
+const MIN_POOLED_BYTES = 64 << 10;
 const MIN_CHUNK_BYTES = 512;
+/** The spare room that a chunk outside the pool gets beyond its estimated size. */
+const CHUNK_SLACK_BYTES = 64;
 
 export interface FanOutHost<T> {
   emit(messages: Encoded): void;
@@ -75,6 +78,8 @@ export class FanOut<T> {
     let [at, bytes] = [from, this.#pendingCopyBytes];
     while (at < to && bytes < MAX_SHARED_BYTES) bytes += bytesWithoutId + idLength(ids[at++] as number);
     this.#pendingCopyBytes = bytes;
+    // Usually the pending ids are exactly the caller's array, which is then kept as it is. Otherwise they are collected in a private
+    // array, which is made at the first need, because the caller's must not be modified.
     if (this.#pendingIds.length === 0 && at - from === ids.length) this.#pendingIds = ids;
     else {
       this.#pendingIds = this.#mutableIds ??= [...this.#pendingIds];
@@ -148,11 +153,13 @@ export class FanOut<T> {
   #reserve(bytes: number): void {
     if (this.#chunkBytes + bytes <= this.#chunk.length) return;
     this.#emit();
+    // The new chunk must hold these bytes. It should also hold the rest of the batch, if that is as large as recent ones were. If
+    // the batch has outgrown those, the chunk matches what the batch has emitted so far, so that chunks grow with it.
     const wanted = Math.max(bytes, this.#recentFlushBytes - this.#emittedBytes, this.#emittedBytes);
     // Use the pool for large chunks, because the garbage collector frees off-heap memory only after much has
     // accumulated.
-    const large = wanted > FRAME_BYTES ? this.#host.memory.allocate(Math.max(bytes, LARGE_BYTES)) : undefined;
-    this.#chunk = large ?? Buffer.allocUnsafeSlow(Math.max(bytes, MIN_CHUNK_BYTES, Math.min(wanted + 64, FRAME_BYTES)));
+    const large = wanted > FRAME_BYTES ? this.#host.memory.allocate(Math.max(bytes, MIN_POOLED_BYTES)) : undefined;
+    this.#chunk = large ?? Buffer.allocUnsafeSlow(Math.max(bytes, MIN_CHUNK_BYTES, Math.min(wanted + CHUNK_SLACK_BYTES, FRAME_BYTES)));
   }
 }
 

@@ -13,6 +13,8 @@ import { PREFIX_BYTES, writePrefix } from '../wire/framing.ts';
 const LARGE_BYTES = 64 << 10;
 /** Sending releases only buffers larger than this, so smaller ones must not come from the pool. */
 const FRAME_BYTES = 16 << 10;
+/** A negative id takes one byte for the tag, and ten for the varint. */
+const NEGATIVE_ID_BYTES = 11;
 
 /** The encoded fields that precede and follow the id. They must not be modified, and are compared by identity. */
 export interface MessageTemplate {
@@ -136,7 +138,7 @@ function writeRun(
 /** Returns the encoded length of the id field. As with any proto3 scalar, a value of 0 is omitted. */
 export function idLength(id: number): number {
   if (id === 0) return 0;
-  return id > 0 ? 1 + varintLength(id) : 11;
+  return id > 0 ? 1 + varintLength(id) : NEGATIVE_ID_BYTES;
 }
 
 /** Writes the id field for a nonzero id. A negative id is encoded as a 64-bit two's complement varint. */

@@ -1,5 +1,9 @@
 // The server side of a connection. `NewConnection` detects the protocol from the first bytes, and `ServerConnection`
 // turns HTTP/2 streams into calls.
+//
+// The server's owner can "hold" a new connection (`Server.holdConnections`). Its HTTP/2 handshake then stays unanswered, so a gRPC
+// client sends its calls to other members meanwhile. A hold must be short compared with the client's timeouts, which is why each
+// connection records the shortest timeout of its recent calls.
 import { concatBytes } from '@distrokv/base';
 import { type Socket, type SocketEvents } from '@distrokv/env';
 import {
@@ -36,7 +40,7 @@ import { UnaryCall } from './unary-call.ts';
 const FIRST_BYTES_TIMEOUT_MS = 10_000;
 /** A call with an unusually short timeout is forgotten after two of these periods. */
 const TIMEOUT_PERIOD_MS = 60_000;
-/** The first calls on a connection may have spent most of their timeouts waiting for it. */
+/** The timeouts of calls in this first stretch of a connection are not recorded. Most of each may have been spent waiting to connect. */
 const FIRST_CALLS_MS = 1000;
 /** A client whose request is still arriving hears from the server this often. */
 const UPLOAD_CREDIT_MS = 200;
@@ -158,13 +162,14 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   readonly connection: CallConnection = this;
   readonly hasAwaitedHandshake: boolean;
   readonly isOwnProcess: boolean;
-  /** The last tick at which it had a call, or had had one since the tick before. */
+  /** The time of the last tick at which the connection had a call, or had had one since the tick before. */
   busyMs: number;
   #hasHadCall = false;
   /** The shortest timeouts of the current period, and of the last one that had any. */
   #shortestTimeoutMs = Infinity;
   #earlierTimeoutMs = Infinity;
   #periodStartMs: number;
+  /** The end of `FIRST_CALLS_MS`. */
   readonly #settledMs: number;
   #owner: ConnectionOwner | undefined;
   readonly #host: ConnectionHost;

@@ -66,6 +66,10 @@ export class StreamCall extends Call implements ServerStream<unknown, unknown> {
     else if (!this.done && this.#buffer.expectedBytes > SMALL_REQUEST_BYTES) this.#reserve();
   }
 
+  /**
+   * Charges the declared size of a large request that is still arriving to the caller's budget. Aborts the call if the budget
+   * refuses.
+   */
   #reserve(): void {
     try {
       // Flow control bounds the messages that are complete.
@@ -113,6 +117,7 @@ export class StreamCall extends Call implements ServerStream<unknown, unknown> {
     };
   }
 
+  /** Updates the metrics. One send can hold several messages, or a part of one, so this walks their length prefixes. */
   #count(messages: Uint8Array): void {
     let at = this.#partialMessageBytes;
     for (; at < messages.length; at += PREFIX_BYTES + lengthAt(messages, at)) this.counts.sent++;

@@ -1,5 +1,9 @@
 // The server side of a unary call, which is the hot path. A request that arrives in one chunk is decoded in place,
 // without buffering.
+//
+// A request that arrives in pieces is buffered, and three limits bound that memory. The `PartialRequestBudget` covers all such
+// requests of the server. The server's owner may also give a call an `ArrivingBudget`. A large request without one instead waits
+// for its turn in the `UploadQueue`.
 import { assert } from '@distrokv/base';
 import type { Stream } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
@@ -87,6 +91,7 @@ export class UnaryCall extends Call {
     this.#serve(message, true);
   }
 
+  /** Joins the upload queue once enough of the request has arrived to estimate the speed of its client. */
   #queueUpload({ bytes, expectedBytes }: MessageBuffer): void {
     const { nowMs } = this.host.deadlines;
     this.#firstPieceMs ??= nowMs;

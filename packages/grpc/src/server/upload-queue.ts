@@ -55,7 +55,7 @@ export class UploadQueue {
 
   /** Adds a request that has declared a length of `bytes`, and whose first `UPLOAD_SAMPLE_BYTES` took `sampleMs`. */
   add(connection: object, stream: Stream, bytes: number, sampleMs: number): Upload {
-    /** Set while the request counts. */
+    /** Set while the request occupies `bytes` of the capacity. It frees them when it fires. */
     let timer: Timer | undefined;
     const countFor = (ms: number): void => {
       if (timer === undefined) this.#freeBytes -= bytes;
@@ -108,6 +108,7 @@ export class UploadQueue {
     }
   }
 
+  /** Returns the first request of the connection that has waited longest or, on the other turns, of the one with the fastest sample. */
   #next(): Turn | undefined {
     let next: Turn | undefined;
     for (const [connection, queue] of this.#waiting) {

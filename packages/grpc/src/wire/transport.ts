@@ -31,7 +31,7 @@ const LINGER_MS = 5000;
  * discard output that the peer has not read yet.
  */
 const LINGER_BYTES = 256 << 10;
-/** This much output crosses a link of 500 kbit/s in a quarter of a second. */
+/** Recent output up to this size counts as delivered. It crosses a link of 500 kbit/s in a quarter of a second. */
 const PROMPT_BYTES = 16 << 10;
 
 /**
@@ -58,6 +58,10 @@ export class Transport implements SocketEvents {
   #flushScheduled = false;
   #unflushedRequests = 0;
   #socketFull = false;
+  /**
+   * Whether reading has stopped because the connection is congested. `#deferredInput` and `#pauses` are the other two reasons to
+   * stop.
+   */
   #paused = false;
   /** The calls of `pause` that have not been undone. */
   #pauses = 0;
