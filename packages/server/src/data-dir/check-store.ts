@@ -1,6 +1,6 @@
-// The gate in front of `install`. Intact checksums do not make a store usable: its records may contradict each other,
-// or the engine may reject the next write. So a store is tried out on a scratch clone, which leaves its own files as
-// they are.
+// Checks a new store before `install` lets it replace a member's data. Intact checksums do not make a store usable: its
+// records may contradict each other, or the engine may reject the next write. So a store is tried out on a scratch clone,
+// which leaves its own files as they are.
 import { type LogIndex, type Term, logIndex, messageOf, utf8 } from '@distrokv/base';
 import { type Env, FsError } from '@distrokv/env';
 import { type Engine, type Fault, LsmError, isShortage, verifyStore } from '@distrokv/lsm';
@@ -83,6 +83,7 @@ async function findFault(env: Env, directory: string, verified: CheckOptions['ve
   return fault?.kind === 'unreadable' ? verify() : fault;
 }
 
+/** Whether the error comes from the file system or from a lack of resources, and so says nothing about the store. */
 function isEnvironmental(error: unknown): boolean {
   return error instanceof FsError || isShortage(error) || (error instanceof LsmError && isEnvironmental(error.cause));
 }

@@ -82,7 +82,11 @@ export interface RebuiltMember extends KnownMember {
   readonly parent: TimelineRecord['parent'];
 }
 
-/** Throws `ServerError` with code `corrupt` or `newer-format`. The caller must remove `to` after a failure. */
+/**
+ * Builds the new store in `to`. It salvages the old store, mends it if it is damaged, and then replays either the whole log on an
+ * empty store or the rest of the log on the salvaged one. Throws `ServerError` with code `corrupt` or `newer-format`. The caller
+ * must remove `to` after a failure.
+ */
 export async function rebuild(options: RebuildOptions): Promise<RebuiltMember> {
   const { env, dataDirectory, to, refusal } = options;
   const refuse = (problem: string): void => {
@@ -103,6 +107,8 @@ export async function rebuild(options: RebuildOptions): Promise<RebuiltMember> {
     if (losses[0]) refuse([logFaults[0], describeLoss(losses[0])].filter(Boolean).join('; '));
     // A cluster without a timeline ID has no backups of its own, so its parent is inherited.
     const { id, parent, origin } = (isDamaged && witness?.timeline) || timelineOf(store);
+    // A store without a timeline record or a UUID reads as an `upgrade`. If its cluster part is suspect, it may have lost them
+    // instead.
     const hasLostTimeline = !isFromScratch && !witness && evidence.suspect.includes('cluster') && origin === 'upgrade';
     if (hasLostTimeline) losses.push({ kind: 'timeline' });
     if (member.hasLostPeerUrls) losses.push({ kind: 'peer-urls' });
@@ -131,7 +137,8 @@ export async function rebuild(options: RebuildOptions): Promise<RebuiltMember> {
  * `minIndex`. Returns no losses, and changes nothing, if the store is intact.
  */
 export async function salvageStaged(env: Env, dataDirectory: string, minIndex = 0): Promise<Loss[]> {
-  const [from, to] = [`${stagingDirectory(dataDirectory)}/original`, stagedStore(dataDirectory)];
+  const from = `${stagingDirectory(dataDirectory)}/original`;
+  const to = stagedStore(dataDirectory);
   await cloneStore(env.fs, to, from);
   const canContinueFrom = (state: StoreState | undefined): boolean => (state?.appliedIndex ?? -1) >= minIndex;
   const salvaged = await salvageStore({ env, from, to, canContinueFrom, onFault: () => {} });
@@ -165,7 +172,10 @@ async function mend(engine: Engine, { salvaged, suspect, state, witness }: Store
   ];
 }
 
-/** Replaces the store in `to` with the result of the whole log, and returns true, if the member still has that. */
+/**
+ * Applies the whole log to an empty store, puts the result in `to`, and returns true. Returns false, and leaves the store in `to`
+ * alone, if the log is incomplete or does not reproduce that store's revision.
+ */
 async function replayFromScratch(env: Env, to: string, evidence: Evidence, member: KnownMember): Promise<boolean> {
   const { log, lastEntry, state, isPositionKnown } = evidence;
   const entries = log.isEndLost ? [] : entriesAfter(logIndex(0), evidence, member);
@@ -190,7 +200,10 @@ async function replayFromScratch(env: Env, to: string, evidence: Evidence, membe
   return agrees;
 }
 
-/** Applies the entries that follow the store, and returns all losses. */
+/**
+ * Applies the entries that follow the store, and returns all losses, including those in `ofStore`. If the access rules can no
+ * longer be trusted, it locks everybody out until `root` is given a new password.
+ */
 async function replayOntoStore(
   env: Env,
   engine: Engine,
@@ -202,6 +215,7 @@ async function replayOntoStore(
   const hasLostAccess =
     evidence.salvaged.hasLostAuthRecord ||
     (suspect.some((part) => ACCESS_PARTS.includes(part)) && !isAccessWitnessed(new Store(engine), evidence));
+  // The logged commands were authorized when they were proposed, and must not be rejected because users or roles are lost.
   if (hasLostAccess) await suspendAccessChecks(engine);
   const store = new Store(engine);
   await replay(env, store, isPositionKnown ? entriesAfter(state.appliedIndex, evidence, member) : []);
@@ -221,7 +235,7 @@ async function replayOntoStore(
 function entriesAfter(applied: LogIndex, { log }: Evidence, { hasPeers }: KnownMember): Entry[] {
   const found: Entry[] = [];
   for (let entry = log.entries.get(applied + 1); entry !== undefined; entry = log.entries.get(entry.index + 1)) {
-    // Only another leader overwrites entries.
+    // An unreadable record may have replaced this entry. Only another leader overwrites entries, so a sole member can ignore that.
     if (hasPeers && log.mayBeOverwritten.has(entry.index)) break;
     found.push(entry);
   }

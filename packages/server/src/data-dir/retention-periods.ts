@@ -1,8 +1,10 @@
 // Remembers in the data directory how long its history and its backups are kept (packages/server/FORMAT.md).
 //
-// Both periods decide what a member deletes for good. A script or a server that is started without them would otherwise apply the
-// defaults, and discard what the application keeps. A recorded period never shortens a default, because then it may be the
-// script that has given one, and the application that relies on the default.
+// Both periods decide what a member deletes for good. Without the record, a script or a server that opens the directory without
+// these settings would apply the defaults, and discard what the application wants to keep.
+//
+// A recorded period can only lengthen a default. A shorter one may have been given by a script, while the application relies on
+// the default.
 import { messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import type { ServerConfig } from '../common/config/config.ts';

@@ -20,6 +20,7 @@ import { isManifestCut } from './cut-manifest.ts';
 import { withEngine } from './offline-engine.ts';
 import { MANIFEST, cloneStore } from './staging.ts';
 
+/** One unbounded range for each keyspace. */
 const EVERYTHING: readonly LostRange[] = storeKeyspaces.map(({ name }) => ({ keyspace: name }));
 
 export interface SalvagedStore {
@@ -53,6 +54,7 @@ export interface SalvageOptions {
 export async function salvageStore(options: SalvageOptions): Promise<SalvagedStore> {
   const { env, from, to, onFault } = options;
   const faults: string[] = [];
+  // A manifest without its last edits looks intact. It is removed from the clone, so that the repair below rebuilds it.
   if (await isManifestCut(env, from, to, options.canContinueFrom)) {
     faults.push(`${from}/${MANIFEST}: its last edits are missing`);
     await cloneStore(env.fs, from, to);
@@ -72,12 +74,15 @@ export async function salvageStore(options: SalvageOptions): Promise<SalvagedSto
   const report = repaired && { ...repaired, faults: repaired.faults.map((fault) => ({ ...fault, file: original(fault.file) })) };
   const lastRevision = (await summarizeManifest(env, to))?.lastVersions.get('kv') ?? 0;
   const lostValues = report?.lostKeys ?? [];
+  // Lost values of user keys, which are in the keyspace `kv`, go into `lostKeys`. Any other lost record counts as a range of one
+  // key.
   const lostRanges = [
     ...(hasFiles ? (report?.lostRanges ?? []) : EVERYTHING),
     ...lostValues.filter(({ keyspace }) => keyspace !== 'kv').map(({ keyspace, key }) => ({ keyspace, first: key, last: key })),
     // The deletes of whole ranges are in the manifest, and the store uses them outside `kv`.
     ...(report?.lostManifest === true ? EVERYTHING.filter(({ keyspace }) => keyspace !== 'kv') : []),
   ];
+  // The files now open. What remains is to check the records in them against each other.
   return withEngine(env, to, async (engine) => {
     const record = engine.keyspace('meta').getSync(STATE_KEY);
     const state = record && decodeState(record);
@@ -107,6 +112,7 @@ export async function salvageStore(options: SalvageOptions): Promise<SalvagedSto
   });
 }
 
+/** Describes a record that every member's store must have and this one lacks, if there is one. */
 function findMissingRecord(load: () => ReplicatedState, state: StoreState | undefined, lastRevision: number): string | undefined {
   if (state === undefined || state.revision < lastRevision) return 'the record of its position in the Raft log is missing or outdated';
   try {

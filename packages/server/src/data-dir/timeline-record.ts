@@ -28,11 +28,20 @@ export interface RevisionRaise {
   readonly compacts?: boolean;
 }
 
-/** The ancestry of a store. It is kept across timelines and targets (`operations/backup/runs/check-directory.ts`). */
+/**
+ * Where the data of a store that restores itself from its backup target has come from. A start uses this to recognize an outdated
+ * copy of a data directory (`operations/backup/runs/check-directory.ts`). Each start of such a store is a "run".
+ */
 export interface Ancestry {
-  /** The directories from elsewhere that its runs have begun on. A restored snapshot names only itself, by its hash. */
+  /**
+   * The data directories from elsewhere on which its runs have begun. Each is named by the hash of the snapshot that it was
+   * restored from, or else by its timeline ID or its cluster UUID.
+   */
   readonly seeds?: readonly string[] | undefined;
-  /** Maps the series of each target that it was taken from to the revision that it had there. */
+  /**
+   * For each backup target that the store was taken from, the revision that it had there. The key is the "series", the part of the
+   * run ID that all runs of one target share.
+   */
   readonly sources?: Readonly<Record<string, number>> | undefined;
 }
 

@@ -26,15 +26,17 @@ export async function openWalDirectory(
   configuredPaths?: readonly string[],
 ): Promise<WalDirectory | undefined> {
   const raft = dataPath(dataDirectory, 'raft');
-  const log = await fs.linkedDirectory?.(raft);
-  if (log !== undefined && !(await isDirectory(fs, log)))
-    throw new ServerError('corrupt', `${log}: the Raft log of ${dataDirectory} is missing: mount its disk; nothing was changed`);
-  const path = log === undefined ? requested : log.replace(/[/\\]raft$/, '');
-  if (path === undefined || (log === undefined && (await isDirectory(fs, raft)))) return undefined;
+  const linkTarget = await fs.linkedDirectory?.(raft);
+  if (linkTarget !== undefined && !(await isDirectory(fs, linkTarget)))
+    throw new ServerError('corrupt', `${linkTarget}: the Raft log of ${dataDirectory} is missing: mount its disk; nothing was changed`);
+  // An existing link overrides the flag. It points to `raft` inside the WAL directory.
+  const path = linkTarget === undefined ? requested : linkTarget.replace(/[/\\]raft$/, '');
+  // A log that already exists in the data directory stays there.
+  if (path === undefined || (linkTarget === undefined && (await isDirectory(fs, raft)))) return undefined;
   await fs.makeDirectory(path);
   const lock = await fs.lock(`${path}/LOCK`, { ...options, onTakeover: () => fenceSegments(fs, raft) });
   try {
-    if (log === undefined) await linkLogDirectory(fs, path, raft, configuredPaths);
+    if (linkTarget === undefined) await linkLogDirectory(fs, path, raft, configuredPaths);
     return { path, lock };
   } catch (error) {
     await lock.release();

@@ -29,7 +29,10 @@ async function servesLocalReads(context: ServiceContext): Promise<string | undef
   return isEnablingAuth ? 'authentication is not enabled yet' : serializable(context);
 }
 
-/** A read succeeds on a member whose disk hangs, and even in a cluster that cannot commit, so fitness counts too. */
+/**
+ * Tries a linearizable read. That succeeds even on a member whose disk hangs, or in a cluster that cannot commit, so the check also
+ * fails if the member is, or meanwhile becomes, unfit to serve.
+ */
 async function linearizable({ replica, store, memberId, config }: ServiceContext): Promise<string | undefined> {
   try {
     const unfit = Promise.withResolvers<void>();
@@ -110,6 +113,7 @@ async function check(
   maintenanceMetrics: Pick<MaintenanceMetrics, 'recordHealthCheck'>,
 ): Promise<HttpResponse> {
   const all = name === 'livez' ? livez : readyz;
+  // A path such as `/readyz/non_learner` selects a single check.
   const requested = path.slice(name.length + 2);
   const selected = requested === '' ? Object.entries(all) : Object.entries(all).filter(([checkName]) => checkName === requested);
   if (selected.length === 0) return text(404, '404 page not found');

@@ -21,7 +21,10 @@ export interface ProposerOptions extends Pick<ReplicaOptions, 'env' | 'maxComman
 
 export class Proposer {
   readonly levels: FeatureLevels;
-  /** Adds a command to the log. If the command has a range or many reads, its result may be `Unfinished`. */
+  /**
+   * Adds a command to the log, and resolves once it is applied. The result may be `Unfinished`: the slow parts of the response,
+   * such as the long ranges of a transaction, are then left for the caller to fill in.
+   */
   readonly submit: (command: LogCommand) => Promise<CommandResult>;
   readonly #options: ProposerOptions;
 
@@ -29,6 +32,8 @@ export class Proposer {
     this.#options = options;
     this.levels = options.levels;
     const { proposals, store } = options;
+    // A command passes up to two stages on its way to the log. `WritePipelines` keeps pipelined writes, which have a `place`, in
+    // the order in which their client sent them. `IndexCheck` then refuses any write that bypasses an index.
     const { submit } = new IndexCheck(options);
     const pipelines = new WritePipelines({
       submit,
@@ -45,7 +50,10 @@ export class Proposer {
     return isTooLarge && definitionOf(command.kind).lane !== 'internal' ? new ApiError('request-too-large') : logged;
   }
 
-  /** See `Replica.propose`. */
+  /**
+   * Checks that the cluster supports the feature level of the command, submits it, and resolves with its complete result. With
+   * `waitsOutOutage`, the command keeps waiting through an outage until its deadline.
+   */
   async propose(command: Unguarded, author: Caller | undefined, waitsOutOutage: boolean): Promise<CommandResult> {
     const { env, store } = this.#options;
     const { level, lane, scope } = definitionOf(command.kind);
@@ -58,10 +66,11 @@ export class Proposer {
     const logged = this.encode(command, author);
     if (logged instanceof ApiError) throw logged;
     if (waitsOutOutage) logged.outageWait = 'always';
-    // Waiting here is better than waiting in the log.
+    // A large delete finishes in the background. If this command were applied meanwhile and named one of its keys, it would hold up
+    // the log until the delete has finished, so it waits here instead.
     const deletions = store.deletions.pending.length === 0 ? [] : store.deletions.affecting(scope(command.request), 0);
     if (deletions.length > 0) {
-      logged.keep();
+      logged.keep(); // The request may be borrowed, and must survive the wait.
       await Promise.all(deletions.map(({ ended }) => ended));
     }
     const result: unknown = await this.submit(logged);

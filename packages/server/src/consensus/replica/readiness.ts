@@ -26,9 +26,12 @@ import { ProposalReader } from './proposal-codec.ts';
 /** How much of the log one tick searches for auth changes. */
 const SCAN_BYTES = 1 << 20;
 
-/** A leader that exists makes contact within one election timeout, but a member that has just started must connect first. */
+/**
+ * New connections are held back until no leader has been heard for this many election timeouts. A leader makes contact within one,
+ * but a member that has just started must connect first.
+ */
 const HOLD_ELECTIONS = 2;
-/** However long the election timeout is, a member that has found no leader by then can be asked why. */
+/** A starting member without a leader accepts connections after this long at the latest, so that it can say what is wrong. */
 const MAX_STARTING_HOLD_MS = 5000;
 
 type State = 'starting' | 'stale' | 'catching-up' | 'caught-up';
@@ -41,6 +44,7 @@ export class Readiness {
   #state: State = 'starting';
   /** The unapplied entries up to this index contain no auth change. */
   #scannedIndex: LogIndex = logIndex(0);
+  /** The checksum of the auth state at the last call of `hasAuthChanged`. */
   #authSum: number;
   #isAccepting = false;
   #onAcceptingChange: (isAccepting: boolean) => void = () => {};
@@ -65,12 +69,16 @@ export class Readiness {
     this.#onAcceptingChange = listener;
   }
 
+  /** Decides whether to accept new connections, given how long no leader has been heard. */
   tick(leaderSilentMs: number, electionMs: number): void {
     const holdMs = Math.min(HOLD_ELECTIONS * electionMs, this.#state === 'starting' ? MAX_STARTING_HOLD_MS : Infinity);
     this.#setAccepting(this.#isServing || leaderSilentMs >= holdMs);
   }
 
-  /** Entries have been applied, one of which may have published this member. The only member of a cluster `isCurrent`. */
+  /**
+   * Called after entries have been applied, one of which may have published this member's name. `isCurrent` is true if this is the
+   * only member of its cluster and it has applied its whole log.
+   */
   applied(isCurrent: boolean): void {
     if (isCurrent) this.caughtUp();
     else this.#acceptIfServing();
@@ -105,8 +113,8 @@ export class Readiness {
   }
 
   /**
-   * Returns whether users, roles or the switch have changed since the last call. The commit index on disk must then
-   * follow, or the member could not become `stale` after a crash.
+   * Returns whether users or roles have changed, or authentication was turned on or off, since the last call. The caller must then
+   * persist the commit index, or the member could not become `stale` after a crash.
    */
   hasAuthChanged(): boolean {
     const previous = this.#authSum;

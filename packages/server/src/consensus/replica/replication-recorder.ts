@@ -64,6 +64,7 @@ export class ReplicationRecorder {
     this.#frames = [];
   }
 
+  /** Adds a frame if the status has changed. Ends the recording once the entry is applied and the followers have it, or at a limit. */
   sample({ applied, commit, durableIndex, lastIndex, match }: RaftStatus): void {
     const first = this.#first;
     if (first === undefined) return;
@@ -79,6 +80,7 @@ export class ReplicationRecorder {
     this.#first = undefined;
   }
 
+  /** Updates the average delay of each follower that has acknowledged the entry `first` since the previous frame. */
   #updateDelays(first: LogIndex, previous: ReplicationFrame | undefined, { ms, match }: ReplicationFrame): void {
     for (const id of this.#delays.keys()) if (!match.has(id)) this.#delays.delete(id);
     for (const [id, index] of match) {

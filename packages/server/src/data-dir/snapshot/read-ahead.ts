@@ -2,9 +2,9 @@
 // does not depend on the round-trip time. Senders of every version respond in order.
 //
 // The number of bytes in flight adapts to the link. Too few leave a high-latency link idle. Too many queue up on a slow
-// link, where they delay the leader's other traffic. The window is therefore what the link is
-// measured to deliver in up to three times its shortest round trip. With less, it hardly grows, because TCP's pacing and
-// the slowest connection already make a chunk take almost twice as long.
+// link, where they delay the leader's other traffic. The window is therefore what the link is measured to deliver in its
+// shortest round trip plus an allowed queueing delay, which is two more round trips, within limits. With less, the
+// window would hardly grow, because TCP's pacing and the slowest connection already make a chunk take almost two round trips.
 import { defined } from '@distrokv/base';
 import type { Clock } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
@@ -35,7 +35,9 @@ export class ReadAhead {
   readonly #options: ReadAheadOptions;
   /** Requested and not consumed, oldest first. */
   readonly #chunks: Promise<Uint8Array>[] = [];
+  /** The total size of `#chunks`, whether they have arrived or not. */
   #chunkBytes = 0;
+  /** The bytes that are requested and have not arrived. The window limits them. */
   #inFlightBytes = 0;
   #windowBytes = MIN_WINDOW_BYTES;
   #minLatencyMs = Infinity;
@@ -64,6 +66,7 @@ export class ReadAhead {
     this.#isStopped = true;
   }
 
+  /** Requests chunks until the window is full, or until the limits on unconsumed chunks are reached. */
   #fill(): void {
     const { offsets, maxChunkBytes = MAX_CHUNK_BYTES } = this.#options;
     while (!this.#isStopped && this.#inFlightBytes < this.#windowBytes && this.#chunks.length < MAX_CHUNKS) {
@@ -88,6 +91,7 @@ export class ReadAhead {
     }
   }
 
+  /** Fetches the chunk at the current position, and resizes the window from the time that this took. */
   async #read(name: string, length: number): Promise<Uint8Array> {
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
@@ -99,6 +103,7 @@ export class ReadAhead {
     // Responses arrive in order, so the link has delivered `queuedBytes` since the request.
     const latencyMs = Math.max(1, clock.monotonicMs() - startMs);
     this.#minLatencyMs = Math.min(this.#minLatencyMs, latencyMs);
+    // The allowed delay is two round trips, within the two limits above, but never less than one round trip.
     const queueDelayMs = Math.max(MIN_QUEUE_DELAY_MS, this.#minLatencyMs, Math.min(2 * this.#minLatencyMs, MAX_QUEUE_DELAY_MS));
     const targetBytes = (queuedBytes / latencyMs) * (this.#minLatencyMs + queueDelayMs);
     // The window at most doubles per round trip.

@@ -96,6 +96,7 @@ export class DiskSpace {
     return this.#status === 'full';
   }
 
+  /** Whether the disk is full, or so nearly full that the memtables might soon not fit. See `onCritical`. */
   get isCritical(): boolean {
     return this.#isCritical;
   }
@@ -138,26 +139,29 @@ export class DiskSpace {
     this.#listeners.push(listener);
   }
 
+  /** Measures the free space, updates the status, and schedules the next poll. */
   async #poll(): Promise<void> {
     const { env, directory, log, engine, onCritical, tracksVolume } = this.#options;
     // A volume can be resized while it is mounted. A failed call must not make the quota drop.
     if (tracksVolume) this.#volumeBytes = (await env.fs.volumeBytes(directory).catch(() => undefined)) ?? this.#volumeBytes;
     this.#freeBytes = await this.#minFreeBytes();
     if (this.#isStopped) return;
-    const { wholeBytes } = this.reserve;
+    const { wholeBytes: reserveBytes } = this.reserve;
     const free = this.#freeBytes ?? Infinity;
     const { memtableBytes, tableBytes } = engine.stats();
     if (free !== Infinity) this.#recordAvailable(free + tableBytes);
     // Do not refill the reserve at the first poll, because the first write would have to wait for it.
     const canWrite = (this.#timer === undefined || (await log.topUp())) && !engine.isDiskFull;
     if (this.#isStopped) return;
-    const isLow = free < (this.isFull ? wholeBytes : wholeBytes / 2);
+    // The disk becomes full below half the size of the log's reserve, and stays full until that whole size is free again.
+    const isLow = free < (this.isFull ? reserveBytes : reserveBytes / 2);
+    // A first low reading does not count until the next poll, after `RECHECK_MS`, confirms it.
     const isNewlyLow = isLow && !this.#wasLow && !this.isFull;
     this.#wasLow = isLow;
     if (!canWrite || (isLow && !isNewlyLow)) this.#set('full');
-    else if (this.#hasSettled()) this.#set(free < LOW_SPACE_RESERVES * wholeBytes ? 'short' : 'ample');
+    else if (this.#hasSettled()) this.#set(free < LOW_SPACE_RESERVES * reserveBytes ? 'short' : 'ample');
     // Allow twice the size, because the memtable keeps growing during a flush.
-    this.#isCritical = this.isFull || (this.#status === 'short' && free < 2 * (memtableBytes + wholeBytes));
+    this.#isCritical = this.isFull || (this.#status === 'short' && free < 2 * (memtableBytes + reserveBytes));
     if (this.#isCritical) onCritical();
     this.#logIfFull();
     this.#timer = env.timers.after(isNewlyLow ? RECHECK_MS : POLL_MS, () => void this.start());

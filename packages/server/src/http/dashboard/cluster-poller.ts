@@ -98,6 +98,7 @@ export class ClusterPoller {
     };
   }
 
+  /** Returns the leader's recording of how an entry was replicated, which the dashboard plays back, unless it was already published. */
   #takeNewRecording(leader: MemberId, { recording, followers }: pb.ObserveResponse): LogRecording | undefined {
     const newest = recording.at(-1)?.lastIndex ?? 0;
     if (newest <= this.#lastRecordedIndex) return undefined;
@@ -145,7 +146,7 @@ export class ClusterPoller {
     };
   }
 
-  /** Of a member that reports no verdict, only the leader's heartbeats tell whether it is fit. */
+  /** If a member has not reported its health, all that is known is whether the leader's heartbeats call it unfit to serve. */
   #healthOf({ id, name }: etcdserverpb.Member, health: pb.MemberHealth | undefined): Partial<MemberStatus> {
     const isUnfit = name !== '' && this.#context.replica.unfitMembers.includes(memberId(id));
     if (health === undefined) return { isUnfit, problems: isUnfit ? [problemOf('unfit', name)] : [] };

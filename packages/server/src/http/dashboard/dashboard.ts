@@ -1,7 +1,7 @@
 // The server side of the dashboard. It serves the web UI at `GET /` and the status stream that the UI and
 // `distrokv top` read. Without subscribers, its only periodic work is one sample every five seconds.
 import { hexId, messageOf } from '@distrokv/base';
-import { GrpcError } from '@distrokv/grpc';
+import { GrpcError, StatusCode } from '@distrokv/grpc';
 import { ApiError } from '@distrokv/mvcc';
 import type { StatusHistory, WriteResponse } from '@distrokv/pictures';
 import type { Principal } from '../../api/auth/principal.ts';
@@ -88,6 +88,7 @@ export class Dashboard {
     return buildReport === undefined ? serveStaticFile(path) : this.#report(request, buildReport);
   };
 
+  /** Opens the status stream. It begins with the history of the charts, and ends if the client leaves or its user loses access. */
   async #stream(request: HttpRequest): Promise<HttpResponse> {
     const check = (principal: Principal): void => principal.checkKnown();
     const rejection = await this.#authorize(request, check);
@@ -99,6 +100,7 @@ export class Dashboard {
       return json(503, { error: `${config.name} has reached its limit of ${MAX_SUBSCRIBERS} dashboard connections. ${advice}` });
     }
     await this.#poller.fetchHistory();
+    // The user may have lost access during the wait.
     const lateRejection = this.#rejectionOf(request, check);
     if (lateRejection !== undefined) return lateRejection;
     const readOnly = this.#guard.readOnlyReason(request);
@@ -133,7 +135,8 @@ export class Dashboard {
   /** Performs the UI's test write and reports its latency. The write is a lease grant, which leaves no data behind. */
   async #write(request: HttpRequest): Promise<HttpResponse | undefined> {
     const { env, replica } = this.#context;
-    const [startedMs, appliedBefore] = [env.clock.monotonicMs(), replica.status.applied];
+    const startedMs = env.clock.monotonicMs();
+    const appliedBefore = replica.status.applied;
     const response = await this.#call({ ...request, path: `${API_PREFIX}lease/grant` });
     if (response?.status !== 200) return response;
     const written: WriteResponse = { ms: env.clock.monotonicMs() - startedMs, after: appliedBefore, upTo: replica.status.applied };
@@ -169,7 +172,8 @@ export class Dashboard {
   #totals(): Totals {
     const { replica, store } = this.#context;
     let rangeCalls = 0;
-    for (const { path, handled } of this.#clients.counts?.methods ?? []) if (path === RANGE_METHOD) rangeCalls = handled[0] ?? 0;
+    for (const { path, handled } of this.#clients.counts?.methods ?? [])
+      if (path === RANGE_METHOD) rangeCalls = handled[StatusCode.ok] ?? 0;
     return {
       reads: rangeCalls,
       bytes: store.sizeBytes,

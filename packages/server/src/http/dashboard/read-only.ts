@@ -1,4 +1,5 @@
-// What a read-only dashboard may do. `distrokv dashboard --read-only` checks this itself too, for an owner of an earlier release.
+// What a read-only dashboard may do. `distrokv dashboard --read-only` also checks this itself before it forwards a request,
+// because the process that runs the store may be of an earlier release.
 
 export const API_PREFIX = '/dashboard/v3/';
 /** The gateway methods that a read-only dashboard may call. */

@@ -13,9 +13,11 @@ export async function storageReport(context: ServiceContext): Promise<StorageRep
   const { config, engine, space } = context;
   // The rest of the report is most useful when the store cannot be read.
   const usage = await storageUsage(context).catch(() => undefined);
-  const [quotaBytes, warning] = [quotaOf(context), capacityWarning(context)];
+  const quotaBytes = quotaOf(context);
+  const warning = capacityWarning(context);
   const { tables, mergedPercent, arrivedBytes, writtenBytes, memtableLimitBytes } = engine.tree();
   const { memoryLimitBytes: limit, blockCacheBytes: blocks, rowCacheBytes: rows, tableIndexBytes: indexes, ...stats } = engine.stats();
+  // Large values are stored in value files, apart from their tables. This ratio spreads the size of those files over the tables.
   const storedPerSeparatedByte =
     stats.valueFileBytes /
     Math.max(

@@ -89,6 +89,7 @@ export class Gateway {
       headers: metadata,
       onMessage: (message: Uint8Array): boolean => {
         responseBytes = message;
+        // A large response counts as unsent until `writable` is called, which happens when its JSON has been streamed.
         return !isLarge(message);
       },
       onEnd: (error: GrpcError | undefined): void => {
@@ -189,6 +190,7 @@ export class Gateway {
     return this.#wire.written;
   }
 
+  /** Serves a streaming method. The HTTP status is chosen when the first response or an error arrives. */
   async #stream(method: string, caller: GatewayCaller, { signal }: HttpRequest, requests: Requests): Promise<HttpResponse> {
     const call = this.#streamCall(method, caller);
     signal.addEventListener('abort', () => call.cancel());
@@ -230,7 +232,10 @@ function grpcError(error: unknown): GrpcError {
   return error instanceof GrpcError ? error : new GrpcError('internal', String(error));
 }
 
-/** Whether another member might serve the call, and its client would not try one after a response. */
+/**
+ * Whether to break the connection instead of sending the error. Another member might serve an unavailable call, but some clients
+ * try one only after a connection has failed.
+ */
 function breaksConnection({ code }: GrpcError, metadata: readonly string[]): boolean {
   return code === 'unavailable' && needsBrokenConnection(userAgentOf(metadata));
 }

@@ -11,7 +11,17 @@ import type { WireBuffer } from './wire-buffer.ts';
 /** The nesting limit for messages. The protobuf decoder would reject anything deeper. */
 const MAX_DEPTH = 100;
 
-const [QUOTE, COMMA, COLON, OPEN, CLOSE, OPEN_LIST, CLOSE_LIST] = [0x22, 0x2c, 0x3a, 0x7b, 0x7d, 0x5b, 0x5d];
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+const OPEN = 0x7b; // {
+const CLOSE = 0x7d; // }
+const OPEN_LIST = 0x5b; // [
+const CLOSE_LIST = 0x5d; // ]
+
+/** The wire types of protobuf. */
+const VARINT = 0;
+const LENGTH_DELIMITED = 2;
 
 const limits: Readonly<Partial<Record<ScalarKind, readonly [min: bigint, max: bigint]>>> = {
   int32: [-(2n ** 31n), 2n ** 31n - 1n],
@@ -24,6 +34,7 @@ const limits: Readonly<Partial<Record<ScalarKind, readonly [min: bigint, max: bi
 /** Matches a number, a word or a single other character. */
 const token = /[-\d][-+.\deE]*|[-+._a-zA-Z0-9]{1,32}|./sy;
 
+/** A recursive-descent parser that follows the schema, and writes each field to the output as soon as it has read it. */
 export class JsonToWire {
   readonly #out: WireBuffer;
   /** The request body as Latin-1, with one character per byte. */
@@ -61,6 +72,7 @@ export class JsonToWire {
       this.#at++;
       return;
     }
+    // A bit for each field that has occurred. Unknown fields are skipped, and `null` leaves a field unset.
     let seen = 0;
     let oneofs: Set<string> | undefined;
     for (;;) {
@@ -114,7 +126,7 @@ export class JsonToWire {
   #value(field: Field, depth: number): void {
     const out = this.#out;
     if (field.message !== undefined) {
-      out.tag(field.number, 2);
+      out.tag(field.number, LENGTH_DELIMITED);
       const start = out.begin();
       this.#message(field.message, depth + 1);
       out.end(start);
@@ -129,7 +141,7 @@ export class JsonToWire {
     const text = this.#quoted();
     const length = text === undefined ? undefined : base64Length(text);
     if (text === undefined || length === undefined) throw this.#invalid(field, start);
-    this.#out.tag(field.number, 2);
+    this.#out.tag(field.number, LENGTH_DELIMITED);
     this.#out.bytes(text, 'base64', Math.floor((length * 3) / 4));
   }
 
@@ -138,7 +150,7 @@ export class JsonToWire {
     const text = this.#quoted();
     if (text === undefined) throw this.#invalid(field, start);
     if (!isUtf8(text)) throw this.#syntaxError(start, 'invalid UTF-8 in string');
-    this.#out.tag(field.number, 2);
+    this.#out.tag(field.number, LENGTH_DELIMITED);
     this.#out.bytes(text, 'latin1', text.length);
   }
 
@@ -146,7 +158,7 @@ export class JsonToWire {
     const isTrue = this.#text.startsWith('true', this.#at);
     if (!isTrue && !this.#text.startsWith('false', this.#at)) throw this.#invalid(field, this.#at);
     this.#at += isTrue ? 4 : 5;
-    this.#out.tag(field.number, 0);
+    this.#out.tag(field.number, VARINT);
     this.#out.varint(isTrue ? 1 : 0);
   }
 
@@ -157,7 +169,7 @@ export class JsonToWire {
     if (text !== undefined && field.values !== undefined) {
       const number = field.values.numbers.get(text);
       if (number === undefined) return;
-      this.#out.tag(field.number, 0);
+      this.#out.tag(field.number, VARINT);
       this.#out.varint(number);
       return;
     }
@@ -165,7 +177,8 @@ export class JsonToWire {
       text = this.#raw(start);
       this.#at += text.length;
     }
-    this.#out.tag(field.number, 0);
+    this.#out.tag(field.number, VARINT);
+    // Plain numbers of up to nine digits fit every integer type, and need neither a range check nor a bigint.
     if (text.length < 10 && /^(?:0|[1-9]\d*)$/.test(text)) {
       this.#out.varint(Number(text));
       return;

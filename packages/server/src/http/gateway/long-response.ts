@@ -1,7 +1,13 @@
 // Transcodes a streamed response a part at a time, so that the gateway never holds all of a large revision's events.
 //
 // The first part has the response's plain fields, and each of the others has elements of the same repeated field. Every
-// part is a valid message, so it is transcoded like one, and the texts are spliced.
+// part is a valid message, so it is transcoded like one, and the texts are spliced:
+//
+//   part     its line                        what is sent
+//   first    {"result":{"header":{…}}}       {"result":{"header":{…}
+//   second   {"result":{"events":[a,b]}}     ,"events":[a,b
+//   others   {"result":{"events":[c,d]}}     ,c,d
+//   (end)                                    ]}}
 import type { MessageParts } from '@distrokv/grpc';
 import { BrokenConnection } from '../../common/network/http-responses.ts';
 import type { LongChunk } from '../../common/network/http-types.ts';

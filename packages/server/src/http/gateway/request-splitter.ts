@@ -13,13 +13,15 @@ export async function* splitRequests(chunks: AsyncIterable<Uint8Array>, maxBytes
   let request = '';
   for await (const chunk of chunks) {
     const text = latin1(chunk);
+    // `request` holds the part of a request that has arrived so far. Whitespace is skipped only between requests.
     for (let at = 0; (at = request === '' ? skipSpace(text, at) : at) < text.length;) {
       const end = request === '' && text[at] !== '{' ? text.length : scanner.findEnd(text, at);
       request += text.slice(at, end);
       if (request.length > maxBytes) throw new GrpcError('resource-exhausted', `a request is larger than ${maxBytes} bytes`);
       if (end === undefined) break;
       yield request;
-      [request, at] = ['', end];
+      request = '';
+      at = end;
     }
   }
   if (request !== '') yield request;

@@ -46,7 +46,18 @@ const kinds: Readonly<Record<number, Field['kind']>> = {
   13: 'uint32',
   14: 'enum',
 };
+/** The label of a repeated field. */
 const REPEATED = 3;
+
+// The field numbers of the messages in descriptor.proto.
+const FILE = { package: 2, messageType: 4, enumType: 5, service: 6 } as const;
+const SERVICE = { name: 1, method: 2 } as const;
+const METHOD = { name: 1, inputType: 2, outputType: 3, clientStreaming: 5, serverStreaming: 6 } as const;
+const MESSAGE = { name: 1, field: 2, nestedType: 3, enumType: 4, oneofDecl: 8 } as const;
+const FIELD = { name: 1, number: 3, label: 4, type: 5, typeName: 6, oneofIndex: 9 } as const;
+const ONEOF = { name: 1 } as const;
+const ENUM = { name: 1, value: 2 } as const;
+const ENUM_VALUE = { name: 1, number: 2 } as const;
 
 export interface MethodSchema {
   readonly request: MessageSchema;
@@ -72,11 +83,15 @@ function readMethods(): ReadonlyMap<string, MethodSchema> {
   const messages = readMessages(files);
   const found = new Map<string, MethodSchema>();
   for (const file of files) {
-    for (const service of file.nested(6)) {
-      for (const method of service.nested(2)) {
-        const [isSingleRequest, isSingleResponse] = [method.number(5) !== 1, method.number(6) !== 1];
-        const [request, response] = [2, 3].map((field) => messages.get(method.text(field).slice(1)) as MessageSchema);
-        found.set(`/${file.text(2)}.${service.text(1)}/${method.text(1)}`, {
+    for (const service of file.nested(FILE.service)) {
+      for (const method of service.nested(SERVICE.method)) {
+        const isSingleRequest = method.number(METHOD.clientStreaming) !== 1;
+        const isSingleResponse = method.number(METHOD.serverStreaming) !== 1;
+        // A type name in a descriptor starts with a dot.
+        const [request, response] = [METHOD.inputType, METHOD.outputType].map(
+          (field) => messages.get(method.text(field).slice(1)) as MessageSchema,
+        );
+        found.set(`/${file.text(FILE.package)}.${service.text(SERVICE.name)}/${method.text(METHOD.name)}`, {
           request: request as MessageSchema,
           response: response as MessageSchema,
           isUnary: isSingleRequest && isSingleResponse,
@@ -98,30 +113,30 @@ function readMessages(files: readonly Descriptor[]): ReadonlyMap<string, Message
   const enums = new Map<string, EnumSchema>();
   const all: { readonly descriptor: Descriptor; readonly name: string }[] = [];
   const register = (descriptor: Descriptor, scope: string): void => {
-    const name = `${scope}.${descriptor.text(1)}`;
+    const name = `${scope}.${descriptor.text(MESSAGE.name)}`;
     all.push({ descriptor, name });
     messages.set(name, { fields: new Map(), byName: new Map() });
-    for (const each of descriptor.nested(3)) register(each, name);
-    for (const each of descriptor.nested(4)) enums.set(`${name}.${each.text(1)}`, enumOf(each));
+    for (const each of descriptor.nested(MESSAGE.nestedType)) register(each, name);
+    for (const each of descriptor.nested(MESSAGE.enumType)) enums.set(`${name}.${each.text(ENUM.name)}`, enumOf(each));
   };
   for (const file of files) {
-    for (const each of file.nested(4)) register(each, file.text(2));
-    for (const each of file.nested(5)) enums.set(`${file.text(2)}.${each.text(1)}`, enumOf(each));
+    for (const each of file.nested(FILE.messageType)) register(each, file.text(FILE.package));
+    for (const each of file.nested(FILE.enumType)) enums.set(`${file.text(FILE.package)}.${each.text(ENUM.name)}`, enumOf(each));
   }
   // Messages can refer to each other recursively, so fields are resolved only after all messages are registered.
   for (const { descriptor, name } of all) {
     const { fields, byName } = messages.get(name) as MutableMessageSchema;
-    const oneofs = descriptor.nested(8).map((oneof) => `${name}.${oneof.text(1)}`);
-    for (const [index, field] of descriptor.nested(2).entries()) {
-      const typeName = field.text(6).slice(1);
-      const oneof = field.number(9);
+    const oneofs = descriptor.nested(MESSAGE.oneofDecl).map((oneof) => `${name}.${oneof.text(ONEOF.name)}`);
+    for (const [index, field] of descriptor.nested(MESSAGE.field).entries()) {
+      const typeName = field.text(FIELD.typeName).slice(1);
+      const oneof = field.number(FIELD.oneofIndex);
       const parsed: Field = {
-        name: field.text(1),
-        jsonName: field.text(1).replace(/_(.)/g, (_, character: string) => character.toUpperCase()),
-        number: field.number(3) ?? 0,
+        name: field.text(FIELD.name),
+        jsonName: field.text(FIELD.name).replace(/_(.)/g, (_, character: string) => character.toUpperCase()),
+        number: field.number(FIELD.number) ?? 0,
         index,
-        kind: kinds[field.number(5) ?? 0] ?? 'message',
-        isRepeated: field.number(4) === REPEATED,
+        kind: kinds[field.number(FIELD.type) ?? 0] ?? 'message',
+        isRepeated: field.number(FIELD.label) === REPEATED,
         oneof: oneof === undefined ? undefined : oneofs[oneof],
         message: messages.get(typeName),
         values: enums.get(typeName),
@@ -134,7 +149,7 @@ function readMessages(files: readonly Descriptor[]): ReadonlyMap<string, Message
 }
 
 function enumOf(descriptor: Descriptor): EnumSchema {
-  const values = descriptor.nested(2).map((value) => [value.number(2) ?? 0, value.text(1)] as const);
+  const values = descriptor.nested(ENUM.value).map((value) => [value.number(ENUM_VALUE.number) ?? 0, value.text(ENUM_VALUE.name)] as const);
   return { names: new Map(values), numbers: new Map(values.map(([number, name]) => [name, number])) };
 }
 
@@ -145,6 +160,7 @@ class Descriptor {
   constructor(bytes: Buffer) {
     for (const reader = new WireReader(bytes); reader.at < bytes.length;) {
       const tag = reader.tag();
+      // A tag holds the field number above the three bits of the wire type. Type 0 is a varint, and the others here have a length.
       this.#fields.push([tag >>> 3, (tag & 7) === 0 ? reader.uint32() : Buffer.from(reader.bytes())]);
     }
   }

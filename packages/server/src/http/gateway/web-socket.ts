@@ -66,7 +66,8 @@ async function sendResponses(client: WebSocket, responses: AsyncIterable<string 
 }
 
 /**
- * Browsers cannot set headers on a WebSocket, so the token arrives as the subprotocol `Bearer, TOKEN` or as a cookie.
+ * Browsers cannot set headers on a WebSocket, so the token arrives as the subprotocol `Bearer, TOKEN` or as the cookie `token`. If
+ * there are both, the cookie wins.
  */
 function tokenOf({ headers }: HttpRequest): string | undefined {
   const [, cookie] = /(?:^|;\s*)token=([^;]+)/.exec(String(headers['cookie'] ?? '')) ?? [];

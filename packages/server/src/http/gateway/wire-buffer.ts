@@ -5,6 +5,7 @@ import { varintLength, writeVarint } from '@distrokv/base';
 const RETAINED_BYTES = 64 << 10;
 /** The compression flag and length that precede a message (gRPC's "Length-Prefixed-Message"). */
 const PREFIX_BYTES = 5;
+const MAX_VARINT_BYTES = 10;
 
 export class WireBuffer {
   #bytes: Buffer = Buffer.allocUnsafeSlow(RETAINED_BYTES);
@@ -38,13 +39,13 @@ export class WireBuffer {
 
   /** `value` must be a non-negative integer. */
   varint(value: number): void {
-    this.#reserve(10);
+    this.#reserve(MAX_VARINT_BYTES);
     this.#at = writeVarint(this.#bytes, this.#at, value);
   }
 
   /** Writes the low 64 bits of a signed or unsigned value. */
   varint64(value: bigint): void {
-    this.#reserve(10);
+    this.#reserve(MAX_VARINT_BYTES);
     let rest = BigInt.asUintN(64, value);
     for (; rest > 127n; rest >>= 7n) this.#bytes[this.#at++] = Number(rest & 127n) | 128;
     this.#bytes[this.#at++] = Number(rest);
@@ -67,7 +68,7 @@ export class WireBuffer {
   /** Writes the nested message's length, and shifts the message if the length needs more than one byte. */
   end(start: number): void {
     const length = this.#at - start;
-    this.#reserve(10);
+    this.#reserve(MAX_VARINT_BYTES);
     if (length > 127) this.#bytes.copyWithin(start + varintLength(length) - 1, start, this.#at);
     this.#at = start - 1;
     this.varint(length);

@@ -10,6 +10,12 @@ import type { Field, MessageSchema } from './schema.ts';
 /** A message up to this size is transcoded in one step. */
 const PART_BYTES = 256 << 10;
 
+/** A protobuf tag holds the wire type in its low bits, and the field number above them. */
+const WIRE_TYPE_BITS = 3;
+const WIRE_TYPE_MASK = 7;
+const VARINT = 0;
+const LENGTH_DELIMITED = 2;
+
 /** A reader whose byte fields can be converted to text in place. */
 class Cursor extends WireReader {
   readonly buffer: Buffer;
@@ -35,12 +41,13 @@ export function isLarge(bytes: Uint8Array): boolean {
   return bytes.length > PART_BYTES;
 }
 
+/** Transcodes the message from the cursor up to `end`. */
 function message(schema: MessageSchema, cursor: Cursor, end: number): string {
   let json = '{';
   let last: Field | undefined;
   while (cursor.at < end) {
     const tag = cursor.tag();
-    const field = schema.fields.get(tag >>> 3);
+    const field = schema.fields.get(tag >>> WIRE_TYPE_BITS);
     if (field === undefined) {
       cursor.unknown(tag, []);
       continue;
@@ -53,13 +60,14 @@ function message(schema: MessageSchema, cursor: Cursor, end: number): string {
   return `${json}${last?.isRepeated === true ? ']' : ''}}`;
 }
 
+/** Like `message`, but emits its text and yields after about every `PART_BYTES` of input, also inside a large nested message. */
 function* parts(schema: MessageSchema, cursor: Cursor, end: number, emit: (part: string) => void): Steps<void> {
   let last: Field | undefined;
   let json = '{';
   let from = cursor.at;
   while (cursor.at < end) {
     const tag = cursor.tag();
-    const field = schema.fields.get(tag >>> 3);
+    const field = schema.fields.get(tag >>> WIRE_TYPE_BITS);
     if (field === undefined) {
       cursor.unknown(tag, []);
       continue;
@@ -103,7 +111,7 @@ function valueOf(field: Field, cursor: Cursor, tag: number): string {
     cursor.at++;
     return '';
   }
-  if ((tag & 7) === 0) return numberOf(field, cursor);
+  if ((tag & WIRE_TYPE_MASK) === VARINT) return numberOf(field, cursor);
   const length = cursor.uint32();
   const start = cursor.at;
   const end = start + length;
@@ -131,7 +139,13 @@ function numberOf({ kind, values }: Field, cursor: Cursor): string {
 }
 
 function isPacked(field: Field, tag: number): boolean {
-  return (tag & 7) === 2 && field.isRepeated && field.kind !== 'message' && field.kind !== 'bytes' && field.kind !== 'string';
+  return (
+    (tag & WIRE_TYPE_MASK) === LENGTH_DELIMITED &&
+    field.isRepeated &&
+    field.kind !== 'message' &&
+    field.kind !== 'bytes' &&
+    field.kind !== 'string'
+  );
 }
 
 function packed(field: Field, cursor: Cursor): string {

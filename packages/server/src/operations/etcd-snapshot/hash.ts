@@ -41,6 +41,7 @@ export async function etcdSnapshotHash(env: Env, path: string, revision: number,
      */
     const newest = new Map<string, number>();
     let last = Math.max(1, compactRevision);
+    // The first pass finds the last revision, and fills `newest`.
     await forEachRow(snapshot, onProgress, 0, (row) => {
       last = Math.max(last, row.revision);
       if (compactRevision < 0 || (revision > 0 && row.revision > revision)) return;
@@ -50,6 +51,7 @@ export async function etcdSnapshotHash(env: Env, path: string, revision: number,
     if (revision > last)
       throw new ServerError('invalid-config', `${path}: revision ${revision} is a future revision: the latest revision is ${last}`);
     const to = revision > 0 ? revision : last;
+    // The second pass hashes the name of the bucket, and then the key and the value of each row that the compaction has left.
     let hash = crc32c(utf8('key'));
     await forEachRow(snapshot, onProgress, 0.5, (row, key, value) => {
       if (row.revision > to || (row.revision === compactRevision && row.isDeletion)) return;

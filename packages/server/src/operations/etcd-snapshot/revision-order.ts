@@ -21,18 +21,23 @@ export function* rowsInRevisionOrder(
 ): Generator<RevisionRow, void, undefined> {
   const revisions = byRevision(puts);
   let next = revisions.next();
-  let [revision, subRevision] = [0, 0];
+  let revision = 0;
+  let subRevision = 0;
   let currentPuts: readonly SortedRow[] = [];
   for (const change of changes) {
     subRevision++;
     if (change.revision > revision) {
+      // A new revision begins. First yield the puts of earlier revisions that have no history, and then take those of this one.
       for (; next.done !== true && revisionOf(next.value) < change.revision; next = revisions.next()) yield* rowsWithoutHistory(next.value);
-      [revision, subRevision, currentPuts] = [change.revision, 0, []];
+      revision = change.revision;
+      subRevision = 0;
+      currentPuts = [];
       if (next.done !== true && revisionOf(next.value) === revision) {
         currentPuts = next.value;
         next = revisions.next();
       }
     }
+    // The history lists only keys. A changed key that the revision did not put was deleted.
     const value = valueOf(currentPuts, change.key);
     yield { revision, subRevision, isDeletion: value === undefined, value: value ?? tombstoneOf(change.key) };
   }

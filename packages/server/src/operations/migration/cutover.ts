@@ -1,7 +1,9 @@
 // The last step of a migration: completes the leases, and confirms that no client has changed etcd meanwhile.
 //
-// A fenced etcd is frozen, so every member of the new cluster reads the same final state without talking to the others.
-// That etcd lists the fence does not show that it is frozen, so the fence is tested before and after that state is read.
+// The "fence" is a CORRUPT alarm that `distrokv migrate --fence` raises, under which etcd applies no writes. A fenced etcd is
+// frozen, so every member of the new cluster reads the same final state without talking to the others. A member of etcd can
+// list the alarm and still apply writes, so the fence is tested before and after that state is read.
+//
 // Without a fence, leases go on expiring. Their deletions are applied, and any other change fails the cutover.
 import { quote } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
@@ -46,10 +48,11 @@ export async function cutOverUnfenced(env: Env, source: EtcdSource, feed: Change
   // The leases are listed before the revision is read, so that the keys of each ended lease are deleted by that revision.
   const ids = await source.leaseIds();
   const after = await source.status();
-  /** The first change by the lease whose end would explain it. Lease 0 explains nothing. */
+  /** Maps each lease to the first change that its expiry would explain. The changes under 0 cannot be an expiry. */
   const changes = new Map<bigint, mvccpb.KeyValue>();
   const outcome = await feed.advance(store, after.revision, (kv, lease) => changes.set(lease, changes.get(lease) ?? kv));
   if (after.isFenced) return false;
+  // A change was a client's write unless its lease has really ended.
   const surviving = await readTtls(source, [...changes.keys()]);
   for (const [lease, { key, modRevision }] of changes)
     if (lease === 0n || surviving.has(lease)) throw modified(`key ${quote(key)}, revision ${modRevision}`);

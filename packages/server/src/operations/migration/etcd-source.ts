@@ -4,7 +4,10 @@ import type { etcdserverpb as pb, mvccpb } from '@distrokv/proto';
 
 /** The state of etcd, read linearizably and in the order of these fields. */
 export interface EtcdStatus {
-  /** Whether etcd lists the fence, which should freeze its keys, history and leases. `testFence` shows that it does. */
+  /**
+   * Whether etcd lists the fence: the alarm that `distrokv migrate --fence` raises, which should freeze its keys, history and
+   * leases. `testFence` shows that it does.
+   */
   readonly isFenced: boolean;
   readonly auth: { readonly enabled: boolean; readonly authRevision: number };
   readonly revision: number;

@@ -6,6 +6,9 @@
 //
 // A watch omits three things. Compactions and leases are polled, and a change to users or roles takes a new snapshot,
 // because no other call returns password hashes.
+//
+// The cutover begins when the operator "fences" etcd with an alarm that makes it reject all writes (`cutover.ts`), or, with
+// `cutsOverNow`, as soon as the copy is verified.
 import { messageOf } from '@distrokv/base';
 import type { Logger } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
@@ -90,6 +93,10 @@ export async function migrateFromEtcd(options: MigrateOptions): Promise<Migrated
   });
 }
 
+/**
+ * etcd as the source of a `Follower`, which owns the store, calls `load` or `resume` once, and then calls `poll` and `report` in a
+ * loop.
+ */
 class Migration implements FollowedSource<FollowedStore> {
   readonly #options: MigrateOptions;
   readonly #directory: StandbyDirectory;
@@ -171,6 +178,7 @@ class Migration implements FollowedSource<FollowedStore> {
     }
   }
 
+  /** Takes the next step: catches up, compares one more page of keys, or tries the cutover. Resolves to true after the cutover. */
   async poll(isLast: boolean): Promise<boolean> {
     if (isLast) return false;
     const { env, source, member, cutsOverNow } = this.#options;
@@ -200,7 +208,8 @@ class Migration implements FollowedSource<FollowedStore> {
 
   async report(): Promise<void> {
     const { store, error, msSinceSave } = this.#follower;
-    const [{ revision }, timeMs] = [store.state, this.#caughtUpToMs];
+    const { revision } = store.state;
+    const timeMs = this.#caughtUpToMs;
     if (msSinceSave >= SAVE_MS) await this.#follower.save(revision, timeMs);
     if (!this.#options.signal.aborted)
       this.#options.onStatus({ phase: this.#phase, revision, sourceRevision: this.#sourceRevision, timeMs, error });
@@ -209,7 +218,8 @@ class Migration implements FollowedSource<FollowedStore> {
   /** Returns the status of etcd that the store has reached, or undefined if it is still behind or has been replaced. */
   async #catchUp(store: FollowedStore): Promise<EtcdStatus | undefined> {
     const { env, source } = this.#options;
-    const [startMs, from] = [env.clock.wallMs(), store.state.revision];
+    const startMs = env.clock.wallMs();
+    const from = store.state.revision;
     const status = await source.status();
     this.#sourceRevision = status.revision;
     if (status.revision < from) throw differs(`etcd is at revision ${status.revision}, but had reached ${from}`);
@@ -221,6 +231,7 @@ class Migration implements FollowedSource<FollowedStore> {
         `etcd compacted revision ${store.state.revision + 1} before it was copied (if this repeats, let etcd keep more history)`,
       );
     await copyCompaction(store, source);
+    // An old etcd may have left the deletions of the compaction revision out of the watch, so all keys are compared again.
     if (source.mayDropDeletions && store.state.compactRevision > from) await this.#verifyFrom(FIRST_KEY);
     if (outcome === 'behind') return undefined;
     this.#caughtUpToMs = startMs;

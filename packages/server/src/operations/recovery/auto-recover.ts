@@ -40,6 +40,7 @@ const READ_ERROR_PREFIX = 'unread: ';
 const VERIFIED_AFTER_READ_ERROR = 'store passed checksum verification after an earlier read error';
 /** Enough to repair the store, the log, and whatever a crash left of an earlier attempt. */
 const MAX_REPAIRS = 3;
+const MAX_REASON_CHARS = 1000;
 
 /** Options for {@link openStorageWithRecovery}. */
 export interface RecoveryOptions extends Omit<StorageOptions, 'join'> {
@@ -80,10 +81,14 @@ export async function recordCorruption(env: Env, config: ServerConfig, error: un
   const part = damagedPart(error);
   if (part === undefined || !(await hasPeers(env, config))) return false;
   const reason = `${isUnreadableTable(error) ? READ_ERROR_PREFIX : ''}${messageOf(error)}`;
-  if (part === 'db') await writeMarker(env.fs, config.dataDirectory, 'DAMAGED', reason.slice(0, 1000));
+  if (part === 'db') await writeMarker(env.fs, config.dataDirectory, 'DAMAGED', reason.slice(0, MAX_REASON_CHARS));
   return true;
 }
 
+/**
+ * Throws `DamageError` if the DAMAGED file exists. If that only records a read error and the store now verifies, it is removed
+ * instead.
+ */
 async function checkCorruptionMarker({ config, env, logger }: Pick<RecoveryOptions, 'config' | 'env' | 'logger'>): Promise<void> {
   const { fs } = env;
   const path = config.dataDirectory;
@@ -116,7 +121,10 @@ async function isIntact(env: Env, directory: string): Promise<boolean> {
   }
 }
 
-/** A forced cluster may still have its former members in `--initial-cluster`, and must not take their data. */
+/**
+ * Whether there are peers to recover from. A member that is known to be alone has none, even if `--initial-cluster` lists some:
+ * after `--force-new-cluster`, those are its former members, whose data it must not take.
+ */
 async function hasPeers(env: Env, config: ServerConfig): Promise<boolean> {
   const path = config.dataDirectory;
   if ((await readWitness(env.fs, path, undefined))?.members === 1 && !(await readMarker(env.fs, path, 'PEERS'))) return false;
@@ -165,6 +173,7 @@ async function openOrResumeRejoin({ join, ...options }: RecoveryOptions): Promis
   const path = config.dataDirectory;
   const newIdentity = await readRejoinMarker(fs, path);
   if (newIdentity === undefined) return openStorage({ ...options, join: () => join(config) });
+  // Without VERSION, the new member has not completed its first start. With it, the marker is a leftover.
   if (!(await hasMarker(fs, path, 'VERSION')))
     return openStorage({ ...options, config: withRejoin(config), join: () => Promise.resolve(newIdentity) });
   await removeMarkers(fs, path, 'REBORN');
@@ -173,7 +182,10 @@ async function openOrResumeRejoin({ join, ...options }: RecoveryOptions): Promis
 
 const withRejoin = (config: ServerConfig): ServerConfig => ({ ...config, initialClusterState: 'existing', rejoin: true });
 
-/** Without an intact marker, the member has nothing to resume. */
+/**
+ * Returns the new identity of a rejoin in progress, which the file REBORN holds as the cluster ID and the member ID in hexadecimal.
+ * Without an intact file, there is nothing to resume.
+ */
 async function readRejoinMarker(fs: FileSystem, path: string): Promise<LogIdentity | undefined> {
   const [, cluster, member] = /^([0-9a-f]{1,16}) ([0-9a-f]{1,16})$/.exec((await readMarker(fs, path, 'REBORN')) ?? '') ?? [];
   return cluster === undefined ? undefined : { clusterId: clusterId(BigInt(`0x${cluster}`)), memberId: memberId(BigInt(`0x${member}`)) };

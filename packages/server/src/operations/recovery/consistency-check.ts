@@ -4,6 +4,8 @@
 // The leader asks every member to hash its keys and their history at one revision, and for the digest of its state at
 // one log index. A member that disagrees with a majority stops serving and restarts with a peer's data. Only one member
 // is replaced per round. Members at a different feature level are skipped, because they may hash differently.
+//
+// The digest also covers state that has no revisions, such as leases and users, so the code calls it the "unversioned" hash.
 import { type MemberId, hexId, messageOf } from '@distrokv/base';
 import type { Env, Logger, Timer } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
@@ -89,6 +91,7 @@ export class ConsistencyCheck {
     }
   }
 
+  /** Collects the hashes, and tells the first member that differs from the majority to replace its store. */
   async #compare(): Promise<void> {
     const { store, replica, peers, logger, onDivergence } = this.#options;
     const members = [...replica.status.configuration.addresses.keys()];

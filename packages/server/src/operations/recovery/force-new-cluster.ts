@@ -67,7 +67,7 @@ async function replaceCluster({ env, logger, config }: ForceOptions): Promise<vo
       `force-new-cluster: already used on this data directory, and members have been added since: remove the flag; if quorum is lost again, remove ${dataPath(dataDirectory, 'FORCED')} first`,
     );
   for (const fault of rebuilt.logFaults) logger.warn('force-new-cluster: the Raft log is corrupt, but no entry is lost', { fault });
-  // Its checksums are intact, so it was marked after a read error, or because it differed from the majority's.
+  // The store has passed the rebuild, so a DAMAGED file stems from a read error, or from a difference from the majority.
   const reason = await readMarker(fs, dataDirectory, 'DAMAGED');
   if (reason?.startsWith(REPAIRED_PREFIX) === false)
     logger.warn("force-new-cluster: this member's store was marked as corrupt, so another survivor's may be better", { reason });
@@ -96,7 +96,8 @@ function makeSoleMember(env: Env, config: ServerConfig, rebuilt: RebuiltMember):
     const revision = await beginNewHistory(env, engine, { lineage, members, level, index: lastEntry, term: lastTerm, knownRevision });
     // The other members are removed like any other, so that their IDs are never accepted again.
     const store = new Store(engine);
-    const [id, index] = [identity.memberId, logIndex(lastEntry + 1)];
+    const id = identity.memberId;
+    const index = logIndex(lastEntry + 1);
     const peerURLs = config.initialAdvertisePeerUrls.map(({ text }) => text);
     const configuration = encodeConfiguration(configurationOf([id], [], new Map([[id, peerURLs]])));
     store.setMembership({ index, configuration }, [pb.Member.create({ id, peerURLs })]);

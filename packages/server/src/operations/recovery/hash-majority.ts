@@ -28,7 +28,7 @@ export function findMajority(memberCount: number, hashes: ReadonlyMap<MemberId, 
   return { majority: undefined, divergent: divergent.length > 0 ? [...largest, ...divergent] : [] };
 }
 
-/** Like `findMajority`, but compares the digests of the state. Members that could not supply one are ignored. */
+/** Like `findMajority`, but compares `unversionedHash`, the digest of the replicated state. Members that report 0 have none. */
 export function findUnversionedMajority(memberCount: number, hashes: ReadonlyMap<MemberId, StateHash>): HashMajority {
   const known = [...hashes].filter(([, { unversionedHash }]) => unversionedHash !== 0);
   const unversionedOnly = known.map(

@@ -35,6 +35,7 @@ export class Tracer {
   readonly record = ({ path, metadata, ms, status }: EndedCall): void => {
     const { random, clock } = this.#env;
     const [, trace, parent, flags = '00'] = TRACEPARENT.exec(metadata.get('traceparent') ?? '') ?? [];
+    // The sampling rate is per million calls. In a trace context, the lowest bit of the flags means "sampled".
     const isSampled = trace === undefined ? random.chance(this.#config.samplingRate / 1e6) : Number.parseInt(flags, 16) % 2 === 1;
     if (!isSampled) return;
     if (this.#spans.length >= MAX_QUEUED_SPANS) {

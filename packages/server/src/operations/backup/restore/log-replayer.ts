@@ -12,6 +12,7 @@ import { prefetch } from '../target/prefetch.ts';
 import { type LogPosition, type RestorePoint, TIME_TOLERANCE_MS, formatTime } from './restore-point.ts';
 import { type EntryGroup, digestOf, readSegment } from '../target/segment.ts';
 
+/** The limits on the segments that are downloaded ahead of the replay. */
 const IN_FLIGHT = { count: 16, bytes: 64 << 20, bytesOf: ({ plainBytes }: Segment): number => plainBytes };
 
 export interface LogReplayerOptions {
@@ -78,6 +79,7 @@ export class LogReplayer {
     }
   }
 
+  /** Applies the new entries of a group, which are entries that share a timestamp, after checking that they continue the store. */
   async #replayGroup(group: EntryGroup, name: string): Promise<void> {
     const { archive, restorePoint } = this.#options;
     const applied = this.#position.index;
@@ -89,8 +91,10 @@ export class LogReplayer {
         'corrupt',
         `${archive.title} is missing entries ${applied + 1} to ${next.index - 1}: pass --position ${applied} to restore the state before them`,
       );
+    // The segment and the store must agree on the last applied entry. The group either repeats that entry or records its digest.
     const overlap = group.entries.find(({ index }) => index === applied);
-    const [theirs, ours] = [overlap ? digestOf(overlap) : group.previous, this.#last ? digestOf(this.#last) : this.#options.digest];
+    const theirs = overlap ? digestOf(overlap) : group.previous;
+    const ours = this.#last ? digestOf(this.#last) : this.#options.digest;
     if (theirs !== undefined && ours !== undefined && theirs !== ours)
       throw new ServerError(
         'corrupt',
@@ -118,7 +122,8 @@ export class LogReplayer {
     const sinceMs = Math.max(earliestMs, this.timeMs);
     this.isDone = true;
     if (targetMs - sinceMs <= TIME_TOLERANCE_MS || !entries.some(({ kind }) => kind === 'command')) return;
-    const [before, after] = [this.#position.index, entries.at(-1)?.index];
+    const before = this.#position.index;
+    const after = entries.at(-1)?.index;
     this.shortfall = `records only that entries ${before + 1} to ${after} were written between ${formatTime(sinceMs)} and ${formatTime(timeMs)}`;
     if (restorePoint.allowsIncomplete !== true)
       throw new ServerError(
@@ -130,22 +135,23 @@ export class LogReplayer {
   async #apply(entry: Entry): Promise<void> {
     const store = this.#store;
     const { index } = entry;
-    let commands: number | undefined;
+    // The number of commands applied, if the restore point lies inside this entry.
+    let stoppedAfter: number | undefined;
     if (entry.kind === 'noop' && entry.data.length > 0) store.cluster.setUuid(entry.data);
     if (entry.kind === 'config') applyConfiguration(store, entry);
     if (entry.kind === 'command')
-      for (const proposal = new ProposalReader(entry.data); commands === undefined && proposal.next();) {
+      for (const proposal = new ProposalReader(entry.data); stoppedAfter === undefined && proposal.next();) {
         const before = this.#watchedVersion();
         await this.#applyCommand(proposal);
         const { count } = proposal;
         if (this.#watchedVersion() !== before)
           this.lastChange = { revision: this.revision, before: count > 1 ? { index, commands: count - 1 } : { index: index - 1 } };
-        if (proposal.hasNext && this.#hasReached(index, count)) commands = count;
+        if (proposal.hasNext && this.#hasReached(index, count)) stoppedAfter = count;
       }
     await store.commit(index, entry.term);
     this.#last = entry;
-    this.#position = commands === undefined ? { index } : { index, commands };
-    this.isDone = commands !== undefined || this.#hasReached(index + 1, 0);
+    this.#position = stoppedAfter === undefined ? { index } : { index, commands: stoppedAfter };
+    this.isDone = stoppedAfter !== undefined || this.#hasReached(index + 1, 0);
   }
 
   /** Whether the restore point is reached once `commands` commands of the entry `index` have been applied. */

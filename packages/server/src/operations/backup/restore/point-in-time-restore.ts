@@ -65,7 +65,8 @@ export async function restoreBackup(options: RestoreBackupOptions): Promise<Rest
     const point = await rebuildStore({ ...options, directory, verified: salvages ? undefined : verified });
     const losses = salvages ? await salvageStaged(options.env, options.member.dataDirectory) : [];
     result = { point, losses };
-    // Another cluster's objects may be unreadable, which must not fail this restore.
+    // The new cluster raises its revision above those that clients may have seen, so it records how far the target's timelines have
+    // got. Another cluster's objects may be unreadable, which must not fail this restore.
     const timelines = await listTimelines(options.place).catch(() => []);
     const knownRevision = highestRevision(timelines);
     const latest = timelines.find((each) => each.head?.run !== undefined && !isSuperseded(each, timelines));

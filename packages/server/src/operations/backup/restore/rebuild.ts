@@ -1,4 +1,7 @@
 // Rebuilds the store as of a restore point: downloads a base backup into a directory and replays the log on top of it.
+//
+// A `RestorePlan` says what to read: `copy` is the base backup, `pieces` are the log segments after it, `cluster` is the ID of
+// their timeline, and `moment` is the requested restore point.
 import { type Env, type Logger, silentLogger } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
 import { readState } from '@distrokv/mvcc';
@@ -78,6 +81,7 @@ export async function rebuildStore(options: RebuildOptions): Promise<RebuiltPoin
       onProgress(fraction + (1 - fraction) * Math.min(1, (index - baseIndex) / Math.max(1, lastIndex - baseIndex)));
     await replayWithRelisting(archive, plan.cluster, plan.pieces as readonly Segment[], replayer, afterEach);
     const { revision, position, timeMs, lastChange, isDone } = replayer;
+    // A restore by revision alone must reach that revision, although the replay also counts as done at the planned end.
     const isShort =
       restorePoint.revision !== undefined &&
       restorePoint.timeMs === undefined &&
@@ -213,6 +217,8 @@ export async function stageBaseBackup(
   download: typeof fetchBaseBackup = fetchBaseBackup,
 ): Promise<BaseBackupMetadata> {
   if (!isLinked) return download(env, archive, { base: name, directory, verified }, onProgress);
+  // The files of this base backup were not completely uploaded. Its link says how to recreate them: restore the parent timeline,
+  // repeat the rewrite that began this timeline, and replay this timeline's log up to `index`.
   const { link, plan, digest } = await followLink(archive, name);
   await rebuildStore({ env, place: archive, plan, directory, onProgress });
   await withEngine(env, directory, (engine) => beginNewHistory(env, engine, link));

@@ -1,4 +1,8 @@
 // Passes a store's `Ancestry` on from one timeline to the next, also to another target. `check-directory.ts` judges by it.
+//
+// The ancestry tells a store that restores itself which data directories are outdated copies of it. `seeds` names the directories
+// from elsewhere on which it has begun, and `sources` holds the revision at which it left each earlier backup target. A target is
+// identified by its "series", the part of the run ID that all of its runs share.
 import type { Store } from '@distrokv/mvcc';
 import { type Ancestry, timelineOf } from '../../../data-dir/timeline-record.ts';
 import { seriesOf } from './run-claims.ts';

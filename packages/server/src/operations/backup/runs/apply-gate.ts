@@ -2,7 +2,7 @@
 //
 // Invariant: a write is applied only once it is in the target, and no successor has taken over (`run-claims.ts`).
 //
-// The gate stands between the commit of an entry and its application. Holding back only the response would not be enough,
+// `ApplyGate` holds an entry back between its commit and its application. Holding back only the response would not be enough,
 // because a read, a watch or a lock would show a write that a kill can still undo. One upload carries all entries that are
 // waiting, so concurrent writers share its latency and its price.
 //
@@ -25,8 +25,8 @@ export interface ApplyGateOptions {
   readonly log: RaftLog;
   readonly replica: Pick<Replica, 'status'>;
   /**
-   * Tries to bring the log up to `index` into the target, and then checks the fence. Resolves to whether it has succeeded, and
-   * rejects only if the member must stop.
+   * Tries to bring the log up to `index` into the target, and then checks that no successor has taken over. Resolves to
+   * whether it has succeeded, and rejects only if the member must stop.
    */
   readonly upload: (index: number) => Promise<boolean>;
 }
@@ -44,7 +44,7 @@ export class ApplyGate {
     return this.#safeIndex;
   }
 
-  /** See `ReplicaOptions.beforeApply`. */
+  /** Returns a promise that resolves when the entries may be applied, or undefined if they may be applied at once. */
   beforeApply(entries: readonly Entry[]): Promise<void> | undefined {
     // In a cluster, the other members keep a write, and none of them restores itself.
     if (this.#options.store.members.length > 1) return undefined;

@@ -8,6 +8,9 @@
 //
 // From then on, only a directory that descends from the store may replace it, such as one that an operator has restored from its
 // backup. Any other is refused, because nothing tells an operator's choice from a seed that a build has made anew.
+//
+// Each start of such a store is a "run", with a timeline of its own. Runs are numbered, and those of one target form a "series"
+// (`run-claims.ts`). The "head" of a timeline is the object that records its origin and its end.
 import { hex } from '@distrokv/base';
 import type { Store } from '@distrokv/mvcc';
 import { ServerError } from '../../../common/errors.ts';
@@ -34,25 +37,30 @@ export async function checkDirectory(options: LogShipperOptions): Promise<Timeli
   const record = timelineOf(store);
   const timelines = await listTimelines(archive, options.knownTimelines);
   const own = timelines.find(({ id }) => id === record.id);
+  // The other timelines that nothing has superseded. Any of them may hold writes that the directory lacks.
   const rivals = timelines.filter((each) => each !== own && !isSuperseded(each, timelines));
 
   // A new store has been overtaken by another first start, or the target has gone on from a copy of this directory.
   const isKnown = own !== undefined || isUnused(store) || timelines.some(({ head }) => head?.parent?.id === record.id);
   if (record.id !== undefined && record.run === undefined && isKnown && rivals.some(({ head }) => head?.run !== undefined))
     throw new StaleDirectoryError(archive.title);
+  // A run has already begun on another copy of this directory.
   const seed = seedOf(store);
   const { seeds = [], sources = {} } = ancestryOf(rivals);
   if (own === undefined && seed !== undefined && seeds.includes(seed)) throw new StaleDirectoryError(archive.title);
   await checkTarget(archive, record);
 
+  // Find out whether a rival has gone further than the directory.
   const { run, parent } = record;
   if (run !== undefined && (await ranElsewhere(options, timelines))) {
-    // Its timeline has been pruned, or it has used another target. It may return from there if this one has not gone on meanwhile.
+    // The timeline of the directory's last run has been pruned, or is in another target. The store may return from that target if
+    // this one has no writes beyond the point at which it left.
     const comparable = rivals.filter(({ head }) => head?.run === undefined || seriesOf(head.run) === seriesOf(run));
     const isBehind = store.state.revision <= (sources[seriesOf(run)] ?? -1) || comparable.some((rival) => isLater(rival, store, own));
     if (rivals.some(({ id, end }) => id !== parent?.id || end.index > parent.index))
       throw isBehind ? new StaleDirectoryError(archive.title) : anotherStoreError(archive);
   } else if (rivals.some((rival) => isLater(rival, store, own))) throw new StaleDirectoryError(archive.title);
+  // A directory that has never had a run may replace a store that restores itself only if it descends from that store.
   if (run === undefined && rivals.some(({ head }) => head?.restoresItself === true) && !descendsFrom(record, timelines))
     throw new RefusedTargetError(
       (terms) =>
@@ -72,7 +80,10 @@ export async function checkDirectory(options: LogShipperOptions): Promise<Timeli
   return timelines;
 }
 
-/** A store that has been in another target since does not count, because this one may have taken writes meanwhile. */
+/**
+ * Whether the directory's timeline, or its parent, is in the target. A store that has been in another target since does not count,
+ * because this target may have taken writes meanwhile.
+ */
 function descendsFrom({ id, parent }: TimelineRecord, timelines: readonly Timeline[]): boolean {
   return timelines.some((each) => each.id === id || each.id === parent?.id);
 }
@@ -83,7 +94,10 @@ export async function ranElsewhere({ archive, store }: LogShipperOptions, timeli
   return run !== undefined && !timelines.some((each) => each.id === id) && !(await listClaims(archive)).includes(run);
 }
 
-/** Returns what all copies of this directory have in common, unless `isLater` can tell whether one has been used. */
+/**
+ * Returns the name under which `Ancestry.seeds` lists this directory and all of its copies. Returns undefined if it has no such
+ * name, or if `isLater` can tell without one whether a copy has been used.
+ */
 export function seedOf(store: Store): string | undefined {
   const { id, origin, run, raise, seeds } = timelineOf(store);
   const { uuid } = store.cluster;
@@ -99,13 +113,17 @@ export function isUnused(store: Store): boolean {
   return timelineOf(store).origin === 'first-start' && store.state.revision <= 1 && !store.auth.isOn;
 }
 
-/** For a restore that has not recorded how far the target went, such as a standby's, or one that has not raised the revision. */
+/**
+ * Whether a rival may have writes that the directory's restore did not know of. It applies only to a restore that has not recorded
+ * how far the target went, such as a standby's, or one that has not raised the revision.
+ */
 function mayBeLater({ id, head, end }: Timeline, record: TimelineRecord): boolean {
   const { origin, parent, raise } = record;
   if (record.id !== undefined || origin !== 'restore' || (raise?.knownRevision ?? 0) > 0) return false;
   return head?.restoresItself === true && (id !== parent?.id || end.index > parent.index);
 }
 
+/** Whether `rival` is known to have writes that the store lacks. `own` is the store's timeline, if the target has it. */
 function isLater(rival: Timeline, store: Store, own: Timeline | undefined): boolean {
   const { id, run, raise } = timelineOf(store);
   const { head, end } = rival;

@@ -18,6 +18,7 @@ import { type Archive, MissingObjectError } from '../target/archive.ts';
 import { forEachConcurrently } from '../target/prefetch.ts';
 import { type Timeline, listTimelines } from '../target/timelines.ts';
 
+/** A run is named NUMBER-ID: 16 decimal digits, then 8 hexadecimal digits for its series, and 8 random ones. */
 const CLAIM_NAME = /^runs\/(\d{16}-[0-9a-f]{16})$/;
 const RETRY_FOR_MS = 30_000;
 const RETRY_MS = 1000;
@@ -82,13 +83,16 @@ export async function renewClaim(archive: Archive, run: string): Promise<boolean
   return true;
 }
 
-/** A run does this before it serves. It is the sign for which an idle predecessor watches. */
+/** A run calls this before it serves. An idle predecessor learns that it has been replaced when its claim disappears. */
 export async function removeEarlierClaims(archive: Archive, run: string): Promise<void> {
   const earlier = (await listClaims(archive)).filter((each) => each < run);
   await forEachConcurrently(earlier, archive.concurrency, (each) => archive.remove(`runs/${each}`));
 }
 
-/** For a run that is idle. A read costs a twelfth of a listing, but it does not prove that there is no successor. */
+/**
+ * A cheap check for an idle run: reading one object costs a twelfth of a listing. A claim that still exists does not prove that
+ * there is no successor.
+ */
 export async function isClaimGone(archive: Archive, run: string): Promise<boolean> {
   try {
     await archive.get(`runs/${run}`);

@@ -13,7 +13,8 @@
 //
 // A store that restores itself cannot count on its disk. It fences its predecessor, and its writes wait for the target (`run.ts`).
 //
-// A target may bill each request. While nothing is written, the leader therefore only renews the head, once a minute.
+// In each "round", the leader inspects the target, ships the new entries, and rewrites the "head", the object that says how far the
+// backup is complete. A target may bill each request, so while nothing is written, the leader only renews the head, once a minute.
 //
 // This file schedules the work and reports its health. A slow or failing target blocks no other member. A new base
 // backup is due when the last one uses a different key, is older than `everyMs`, or is followed by more log than half
@@ -111,6 +112,7 @@ export class ContinuousBackup {
     if (options.settings.restores === true && options.store.members.length === 1) this.#run = new Run(options, this.#rounds());
   }
 
+  /** Returns the operations of this class that a `Run` may use. */
   #rounds(): Rounds {
     return {
       shipper: () => this.#shipper,
@@ -336,6 +338,7 @@ export class ContinuousBackup {
     if (this.#leaderState.ticks++ % TICKS_PER_ROUND === 0) this.#startTask('ship', () => this.#scheduledRound());
   }
 
+  /** Does nothing if such a task is running. After a failure, every task but `ship` rests for `RETRY_MS`. */
   #startTask(task: Task, work: () => Promise<void>): void {
     const failedAtMs = task === 'ship' ? undefined : this.#failing.get(task)?.atMs;
     const isResting = this.#options.env.clock.monotonicMs() < (failedAtMs ?? -Infinity) + RETRY_MS;
@@ -358,12 +361,13 @@ export class ContinuousBackup {
       return void this.#run?.noteReplaced(error).then(() => (this.#isStopping ? undefined : onFatal(error)));
     }
     if (error instanceof DamageError && error.part === 'raft' && store.members.length > 1) onFatal(error);
-    // Its disk is not expected to last, so it would lose every further write.
+    // A store that restores itself cannot count on its disk, so without a target it would lose every further write.
     if (error instanceof RefusedTargetError && settings.restores === true) onFatal(error);
     const atMs = env.clock.monotonicMs();
     this.failures++;
     this.#failing.set(task, { error, atMs });
-    // Calls keep a process alive. Without a pause between two silent ones, it would never notice that it has run out of work.
+    // Wait a whole round before the next call. Calls keep a process alive, so without a pause it would never exit when its work is
+    // done.
     if (error instanceof SilentTargetError) this.#leaderState.ticks = 1;
     if (!this.#errors.admit(atMs)) return;
     logger.error(FAILURE_MESSAGES[task], { to: settings.place.title, reason: messageOf(error) });
@@ -390,6 +394,7 @@ export class ContinuousBackup {
     if (isDue && !this.#isStopping) this.#startTask('prune', () => this.#prune(shipper));
   }
 
+  /** Runs one round: checks the target for losses, starts a base backup if one is due, ships the log, and starts a merge. */
   async #shipRound(): Promise<void> {
     this.#lastRoundAtMs = this.#options.env.clock.monotonicMs();
     try {
@@ -419,6 +424,7 @@ export class ContinuousBackup {
     }
   }
 
+  /** Ships the last entries, up to `position`, when the member stops. */
   async #shipTail(position: Position, hasFailed: boolean): Promise<void> {
     if (hasFailed) {
       if (this.#shipper?.base === undefined) throw new Error('the store has stopped after an error');
@@ -463,6 +469,7 @@ export class ContinuousBackup {
     };
   }
 
+  /** Returns the shipper of the current timeline. A new one first reads the target's state, which is called attaching. */
   async #ensureAttached(): Promise<LogShipper> {
     const { store, replica } = this.#options;
     const { signal } = this.#abort;

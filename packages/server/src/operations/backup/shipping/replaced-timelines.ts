@@ -3,6 +3,9 @@
 // The retention period is measured on the backup clocks of this timeline and its ancestors together, because a store that is
 // restored at each deployment may never run for that long. A timeline must also have been silent for that period by the wall
 // clock. That alone would not be safe, but it spares a cluster that is idle and still running.
+//
+// A backup clock is the total time for which a timeline has been backed up. It is stored in the timeline's head. A "run" is one
+// start of a store that restores itself, and each run has its own timeline.
 import { SHARED_TIMELINE } from '../../../data-dir/timeline-record.ts';
 import type { Archive } from '../target/archive.ts';
 import { listAllBaseBackups, listBaseBackups } from '../target/catalog.ts';
@@ -27,6 +30,8 @@ export async function pruneReplacedTimelines(archive: Archive, own: Headed, keep
   const read = async (id: string): Promise<Headed> => ({ id, head: await unlessUnreadable(readHead(archive, id)) });
   for await (const other of prefetch(ids, { count: archive.concurrency }, read)) others.push(other);
 
+  // Walk from `own` back through its ancestors, which the loop appends to `lineage`, and add up their backup clocks. A timeline is
+  // kept if one that began within the retention period branched from it or took over from it.
   const lineage = new Set([own]);
   const kept = new Set<string | undefined>();
   let ageMs = 0;
@@ -34,8 +39,9 @@ export async function pruneReplacedTimelines(archive: Archive, own: Headed, keep
     const endsWithinPeriod = ageMs < keepMs;
     ageMs += head?.clockMs ?? 0;
     if (endsWithinPeriod && ageMs >= keepMs && head?.run !== undefined) {
-      // The period begins in this run. If that has been fenced, it cannot remove its older part, which may hold purged data.
+      // The period begins in this run. A run that has been replaced cannot remove its own older part, which may hold purged data.
       if (head.run < (own.head?.run ?? '')) await pruneTimeline(archive, id, { keepMs, clockMs: ageMs });
+      // A base backup that has only a link is restored from the parent timeline (`base-link.ts`).
       if ((await listBaseBackups(archive, id)).some(({ isLinked }) => isLinked === true)) kept.add(head.parent?.id);
     }
     if (ageMs < keepMs) for (const each of [head?.parent?.id, ...Object.keys(head?.follows ?? {})]) kept.add(each);
@@ -63,7 +69,7 @@ async function replacedSinceMs(archive: Archive, { id, head }: Headed, lineage: 
   const isSameStore = ownRun !== undefined && head?.restoresItself === true;
   const timeline = await readTimeline(archive, id);
   if (timeline) return isSameStore || isSuperseded(timeline, lineage) ? Math.max(timeline.end.timeMs, head?.timeMs ?? 0) : Infinity;
-  // Either its first base backup or its removal was interrupted.
+  // The timeline has no complete base backup, so either its first one or its removal was interrupted.
   const isUnfinished = head?.index === 0 && lineage.some((each) => each.id === head.parent?.id);
   if (!isSameStore && !isUnfinished && !lineage.some((each) => each.head?.follows[id] !== undefined)) return Infinity;
   return Math.max(head?.timeMs ?? 0, ...(await listAllBaseBackups(archive, id)).map(({ timeMs }) => timeMs));

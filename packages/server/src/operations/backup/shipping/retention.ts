@@ -19,6 +19,8 @@ import { forEachConcurrently } from '../target/prefetch.ts';
 import { unlessUnreadable } from './log-shipper.ts';
 import { timelineIds } from '../target/timelines.ts';
 
+const BATCH_OBJECTS = 1000;
+
 export interface PruneOptions {
   /** The retention period. Every point within it stays restorable. */
   readonly keepMs: number;
@@ -51,14 +53,17 @@ export async function pruneTimeline(target: BackupPlace, timeline: string, optio
   const complete = all.filter(({ isComplete }) => isComplete);
   let oldestKept: ListedBaseBackup | undefined;
   for (const base of complete) {
-    // A base backup has no known age if it uses layout 1 or its key is missing. It is removed once a later one is old
-    // enough.
+    // A base backup has no known age if it uses layout 1 or its key is missing. Its age is then NaN, which fails both comparisons,
+    // so it is removed once a later one is old enough.
     const age = clockMs - ((await unlessUnreadable(readManifest(archive, base.name)))?.clockMs ?? NaN);
     if (age < options.keepMs) break;
     if (age >= options.keepMs) oldestKept = base;
   }
-  const [keptFrom, newest] = [oldestKept?.index ?? 0, complete.at(-1)?.index ?? 0];
+  const keptFrom = oldestKept?.index ?? 0;
+  const newest = complete.at(-1)?.index ?? 0;
   const remover = new Remover(archive, options.isDryRun === true);
+  // A complete base backup goes if it is older than the oldest one to keep, and an unfinished one if a newer one is complete. One
+  // that has only a link to the parent timeline (`base-link.ts`) goes even if it is as old as the oldest one to keep.
   for (const { name, index, isComplete, isLinked = false } of all)
     if (isLinked ? index <= keptFrom : index < (isComplete ? keptFrom : newest)) await remover.removeBase(name);
   if (keptFrom > 0)
@@ -102,12 +107,16 @@ export async function removeUnfinishedBases(archive: Archive, timeline: string, 
   await remover.finish();
 }
 
-/** Leaves out the guard for as long as a link needs it. */
+/**
+ * Lists the base backups. While one has only a link, it leaves out the guard, the dummy base backup without which a link does not
+ * count (`base-link.ts`).
+ */
 async function listRemovableBases(archive: Archive, timeline: string): Promise<ListedBaseBackup[]> {
   const all = await listAllBaseBackups(archive, timeline);
   return all.some(({ isLinked }) => isLinked === true) ? all.filter(({ index }) => index !== GUARD_INDEX) : all;
 }
 
+/** Removes objects in batches, and counts them. `finish` removes the current batch, and may be called repeatedly. */
 class Remover {
   readonly #archive: Archive;
   readonly #isDryRun: boolean;
@@ -127,7 +136,7 @@ class Remover {
   }
 
   async add(object: StoredObject): Promise<void> {
-    if (isBackupObject(object.name) && this.#batch.push(object) >= 1000) await this.finish();
+    if (isBackupObject(object.name) && this.#batch.push(object) >= BATCH_OBJECTS) await this.finish();
   }
 
   async finish(): Promise<Pruned> {

@@ -30,6 +30,7 @@ export interface TakeBaseBackupOptions {
   readonly signal: AbortSignal;
 }
 
+/** Takes a checkpoint of the store, names the base backup after its log position, and verifies and uploads it. */
 export async function takeBaseBackup(
   shipper: LogShipper,
   { env, logger, store, log, hurried, isEmbedded, directory: parent, signal }: TakeBaseBackupOptions,
@@ -41,11 +42,13 @@ export async function takeBaseBackup(
     await removeTree(env.fs, parent).catch(() => {});
     await shipper.ensureHead();
     await store.checkpoint(directory);
-    const [timeMs, { clockMs }] = [Math.ceil(env.clock.wallMs()), shipper];
+    const timeMs = Math.ceil(env.clock.wallMs());
+    const { clockMs } = shipper;
     const { appliedIndex: index, revision } = await readCheckpointState(env, directory);
     const name = baseBackupName(timeline, { index, revision, timeMs });
     const job = { base: name, directory, metadata: { clockMs, digest: digestAt(log, index) } };
     const base = { name, index, revision, timeMs, keyId: archive.keyId, clockMs };
+    // A store that has just been restored can record how, which stands in for the files until they are uploaded (`base-link.ts`).
     await shipper.linkBase(base);
     return { ...base, bytes: await uploadCheckpoint({ env, hurried, isEmbedded, signal }, archive, job) };
   } finally {
@@ -73,8 +76,9 @@ export async function uploadCheckpoint(
     );
   pacer.restart(BACKUP_BYTES_PER_SECOND);
   const { folder, options } = archive;
-  // Whoever waits would also wait for the thread to load its code, and for all work that has a higher priority.
-  // A server uses the thread anyway, because its memory limit relies on `withBufferGc`.
+  // A directory target is written from a low-priority thread, unless somebody is waiting for an embedded store: they would also
+  // wait for the thread to load its code, and for all work that has a higher priority. A server uses the thread even then, because
+  // its memory limit relies on `withBufferGc`.
   const usesThread = folder !== undefined && env.fs.isHost && !(isHurried && isEmbedded);
   const onThread = usesThread ? writeOnThread(env.fs, { ...job, folder, keys: options.keys }, signal, hurried) : undefined;
   return onThread ?? writeBaseBackup(env, archive, pacer, job);

@@ -114,8 +114,10 @@ function parseRecord(text: string): StandbyRecord | undefined {
   }
 }
 
+/** Hashes the beginning of each file of the Raft log. The hash changes as soon as a server has appended to the log. */
 async function hashLog(fs: FileSystem, path: string): Promise<string> {
-  const [hash, buffer] = [createHash('sha256'), new Uint8Array(HASHED_LOG_BYTES)];
+  const hash = createHash('sha256');
+  const buffer = new Uint8Array(HASHED_LOG_BYTES);
   for (const name of await listDirectory(fs, `${path}/raft`)) {
     if (!isLogFile(name) || !name.endsWith('.raftlog')) continue;
     const file = await fs.open(`${path}/raft/${name}`, 'read');
@@ -246,8 +248,11 @@ export class StandbyDirectory {
     return { memberId: identity.memberId, revision: reached.revision, timeline, point, losses };
   }
 
+  /** Clones the standby's store into the staging directory, turns the clone into the first state of a new cluster, and checks it. */
   async #stageNewCluster(options: NewClusterOptions, salvages: boolean): Promise<NewCluster> {
-    const [env, path, { timeline, index, knownRevision }] = [this.#env, this.#path, this.#record];
+    const env = this.#env;
+    const path = this.#path;
+    const { timeline, index, knownRevision } = this.#record;
     const isMigration = timeline.startsWith(ETCD_SOURCE);
     await discardStaging(env.fs, path);
     await cloneStore(env.fs, this.#state === 'loaded' ? this.db : this.staged, stagedStore(path));

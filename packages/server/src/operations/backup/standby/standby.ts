@@ -93,6 +93,10 @@ function identityOf(member: FollowOptions['member']): FollowOptions['member'] {
 
 const isCorruption = (error: unknown): boolean => error instanceof ServerError && error.code === 'corrupt';
 
+/**
+ * The backup as the source of a `Follower`, which owns the store, calls `load` or `resume` once, and then calls `poll` and `report`
+ * in a loop.
+ */
 class Standby implements FollowedSource<LogReplayer> {
   readonly pollMs = POLL_MS;
   readonly #options: FollowOptions;
@@ -183,8 +187,14 @@ class Standby implements FollowedSource<LogReplayer> {
     this.#options.onStatus({ timeline: this.#timeline, position: index, revision: replayer.revision, timeMs, error });
   }
 
+  /**
+   * Replays the new segments. If the backup is known to reach further than they do, it loads a newer base backup and goes on from
+   * there.
+   */
   async #catchUp(): Promise<void> {
-    const [archive, timeline, directory] = [this.#archive, this.#timeline, this.#directory];
+    const archive = this.#archive;
+    const timeline = this.#timeline;
+    const directory = this.#directory;
     const replayer = this.#follower.store;
     // Object names show how far the backup reaches even if the head cannot be decrypted.
     const headOrError = await readHead(archive, timeline).catch((error: unknown) => {
@@ -235,7 +245,9 @@ class Standby implements FollowedSource<LogReplayer> {
 
   /** Records whether the cluster was restored or recovered, and has since written to another timeline instead. */
   async #lookForSuccessor(): Promise<void> {
-    const [archive, id, { position, revision }] = [this.#archive, this.#timeline, this.#follower.store];
+    const archive = this.#archive;
+    const id = this.#timeline;
+    const { position, revision } = this.#follower.store;
     const others: { readonly id: string; readonly head: Head }[] = [];
     for (const other of await timelineIds(archive)) {
       const head = other === id ? undefined : await unlessUnreadable(readHead(archive, other));

@@ -52,9 +52,9 @@ export class SilentTargetError extends Error {}
 export const callTimeoutMs = ({ folder }: BackupPlace): number => (folder === undefined ? 15_000 : 30_000);
 
 const DEFAULT_TIMEOUT_MS = 300_000;
-/** The slowest link that can carry a backup has 64 kbit/s. */
+/** The slowest link that is supported: 64 kbit/s. */
 const MIN_BYTES_PER_MS = 8;
-/** Even that link transfers a smaller object within a timeout. */
+/** Only a transfer of at least this size may outlast the timeout. Even the slowest link carries a smaller one in time. */
 const LARGE_BYTES = 64 << 10;
 /**
  * Settles when those calls to a directory target have returned that timed out or were aborted. Each may still block a libuv
@@ -222,6 +222,8 @@ export class Archive implements BackupPlace {
       };
       const onAbort = (): void => fail(signal?.reason as Error);
       const advice = target.folder === undefined ? '' : '; if it has been mounted again since it hung, restart this process';
+      // A large transfer gets one more timeout for as long as the target responds to a probe, until it has had the time that the
+      // slowest link would need.
       let graceMs = bytes / MIN_BYTES_PER_MS;
       const onTimeout = async (): Promise<void> => {
         if (bytes < LARGE_BYTES || !(await this.#responds()))
@@ -238,7 +240,7 @@ export class Archive implements BackupPlace {
     });
   }
 
-  /** Any response counts, including the usual one that there is no such object. */
+  /** Probes the target by reading an object. Any response counts, including the usual one that there is no such object. */
   #responds(): Promise<boolean> {
     return this.get('probe').then(
       () => true,

@@ -1,6 +1,7 @@
-// A link lets a run serve while its first base backup is still being uploaded, so that the pause of a deployment does not grow
-// with the store. The store has just been restored from the target, and the link records how. Until the manifest of that base
-// backup exists, a reader repeats the restore instead of downloading the parts (`rebuild.ts`).
+// A link is a small object that stands in for a base backup. It lets a store that restores itself at each start serve while its
+// first base backup is still being uploaded, so that the pause of a deployment does not grow with the store. The store has just
+// been restored from the target, and the link records how. Until the manifest of that base backup exists, a reader repeats the
+// restore instead of downloading the parts (`rebuild.ts`).
 //
 // Invariants:
 // 1. A link leads to a timeline whose newest base backup has its manifest. The latest state thus needs at most two timelines.
@@ -8,9 +9,10 @@
 //
 // The link is an object of its own, and is never replaced by the manifest, because a repeated upload could bring it back.
 //
-// Earlier releases know no links, and an application may be rolled back to one. A link therefore counts only beside a guard, which
-// they take for a base backup that cannot be restored. Without it, they would overlook the timeline and go on from its parent.
-// When they remove a timeline, they leave its link behind but not the guard, so that link does not pass for a backup later.
+// Earlier releases know no links, and an application may be rolled back to one. A link therefore counts only beside a "guard", an
+// empty manifest that those releases take for a base backup that cannot be restored. Without the guard, they would overlook the
+// timeline and go on from its parent. When they remove a timeline, they remove the guard and leave the link, which then no longer
+// passes for a backup.
 import { EMPTY, fromUtf8, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { BackupPlace } from '../../../common/files/backup-target.ts';

@@ -8,7 +8,9 @@ import { TIMELINE_ID } from '../../../data-dir/timeline-record.ts';
 
 const MAX_OBJECT_BYTES = 1 << 30;
 const PAGE_OBJECTS = 1000;
+/** The names of the folders that a backup creates inside a timeline. The numeric ones are base backups (`catalog.ts`). */
 const OWN_FOLDER = /^(copy|log|next|segments|\d{16}-\d{16}-\d{16})$/;
+/** The prefix of the log segments of a timeline, in either layout. */
 const SEGMENT_DIRECTORY = /^[0-9a-f]{32}\/(log|segments)\/$/;
 
 /**
@@ -64,6 +66,7 @@ export class DirectoryBackupTarget implements BackupPlace {
     let page: StoredObject[] = [];
     for (const entry of await listDirectory(fs, `${this.folder}/${prefix}`)) {
       const name = `${prefix}${entry}`;
+      // Skip what sorts before `after`, except a directory that contains it.
       if (name <= after && !after.startsWith(`${name}/`)) continue;
       const path = `${this.folder}/${name}`;
       // `isDirectory` costs a failing system call per file. Segment directories hold very many files and no
@@ -112,7 +115,10 @@ export class DirectoryBackupTarget implements BackupPlace {
   }
 }
 
-/** A folder that is missing is an empty target. A link that leads nowhere, as to a volume that is not mounted, is not. */
+/**
+ * Throws if `path`, or one of its parents, is a symbolic link that leads nowhere, as to a volume that is not mounted. A folder that
+ * is simply missing counts as an empty target.
+ */
 async function checkLinks(fs: FileSystem, path: string): Promise<void> {
   const [, parent, name = ''] = /^(.+)[/\\]([^/\\]+)$/.exec(path) ?? [];
   if (parent === undefined || (await isDirectory(fs, path))) return;

@@ -114,7 +114,8 @@ export async function readTimeline(archive: Archive, id: string): Promise<Timeli
   const [first, last] = [bases[0], bases.at(-1)];
   if (first === undefined || last === undefined) return undefined;
   let end: Mark = last;
-  let [segments, bytes] = [0, all.reduce((sum, base) => sum + base.bytes, 0)];
+  let segments = 0;
+  let bytes = all.reduce((sum, base) => sum + base.bytes, 0);
   /**
    * The covered index ranges. Adjacent segments are coalesced during the scan, so memory does not grow with their
    * number.
@@ -166,13 +167,15 @@ export async function relatedTimelines(
 ): Promise<Pick<Head, 'follows' | 'followsRevision'>> {
   if (parent === undefined || parent === own.id) return { follows: {} };
   const timelines = await listOtherTimelines(archive, own);
+  // Both sets grow while they are iterated, until they hold all descendants and all ancestors of the parent.
   const family = new Set([parent]);
   // Clusters that merely shared the legacy directory are not related.
   if (parent !== SHARED_TIMELINE)
     for (const ancestor of family) for (const each of timelines) if (each.head?.parent?.id === ancestor) family.add(each.id);
   const ancestors = new Set<string | undefined>([parent]);
   for (const ancestor of ancestors) ancestors.add(timelines.find((each) => each.id === ancestor)?.head?.parent?.id);
-  // Nobody is there to choose at the next start, so this timeline also takes over from the candidates that it does not descend from.
+  // A store that restores itself has no operator to choose at its next start, so its timeline also takes over from the candidates
+  // that it does not descend from.
   const isPassedOver = (each: Timeline): boolean =>
     restoresItself && (each.head?.restoresItself === true || ancestors.has(each.id)) && !isSuperseded(each, timelines);
   const related = timelines.filter((each) => family.has(each.id) || isPassedOver(each));
@@ -188,6 +191,7 @@ export function isSuperseded(
   by: readonly Pick<Timeline, 'head'>[],
 ): boolean {
   return by.some(({ head }) => {
+    // `follows` holds "INDEX/CLOCK", and `followsRevision` the revision, at which each related timeline ended when `head` began.
     if (head === undefined) return false;
     if (head.run !== undefined && own?.run !== undefined) return head.run > own.run;
     // A version that reads no claims goes on writing until its host stops it.
@@ -242,21 +246,24 @@ export async function chooseTimeline(target: BackupPlace, timeMs: number): Promi
 /** Like `chooseTimeline`, for a caller that has listed the timelines. It does not check that the latest one is there. */
 export async function chooseAmong(archive: Archive, timelines: readonly Timeline[], timeMs: number): Promise<string> {
   if (timelines.length === 0) throw await noBackupError(archive);
+  // Of the timelines that had begun by `timeMs`, those that nothing superseded are current. If some of these reach `timeMs`, they
+  // are the candidates. Otherwise all current ones are, along with any superseded one that ran on for longer than they did.
   const started = timelines.filter(({ bases }) => bases.some((base) => base.timeMs <= timeMs));
   const current = started.length === 0 ? timelines.slice(0, 1) : started.filter((timeline) => !isSuperseded(timeline, started));
   const covering = current.filter(({ end }) => end.timeMs >= timeMs);
   const outlasting = started.filter((timeline) => !current.includes(timeline) && current.every((each) => hasOutlasted(timeline, each)));
   const candidates = covering.length > 0 ? covering : [...current, ...outlasting];
   if (candidates.length === 1) return (candidates[0] as Timeline).id;
-  // Only a version that reads no claims leaves several of these. It would take the same one, and nobody is there to choose at a start.
+  // Several timelines of a store that restores itself are left only by a version that reads no claims. That version would take the
+  // one that ended last, and a start has no operator to choose.
   if (covering.length === 0 && candidates.length > 0 && candidates.every(({ head }) => head?.restoresItself === true))
     return candidates.reduce((latest, each) => (each.end.timeMs > latest.end.timeMs ? each : latest)).id;
   throw new AmbiguityError(archive, candidates, 'choose one', '--timeline');
 }
 
 /**
- * Whether `timeline` went on running after its successor began, and after that had ended. The successor may then have been a
- * rehearsal. One that restores itself was a deployment.
+ * Whether `timeline` went on running after its successor began, and even after the successor had ended. The successor may then have
+ * been a restore drill. That does not apply to a successor that restores itself, which was a deployment.
  */
 function hasOutlasted({ id, end, head }: Timeline, successor: Timeline): boolean {
   const recorded = successor.head?.follows[id];
@@ -307,6 +314,7 @@ export async function noBackupError(archive: Archive): Promise<ServerError> {
         'corrupt',
         `${none}, because the base backups of timeline ${id} are missing: put ${archive.titleOf(`${id}/copy`)} back`,
       );
+  // Look for a base backup's manifest elsewhere: the target may be one level too high, or a timeline may have been renamed.
   for await (const page of archive.scan(''))
     for (const { name } of page) {
       const [, parent, folder] = /^(?:(.+)\/)?([^/]+)\/copy\/[\d-]+\/files$/.exec(name) ?? [];

@@ -40,6 +40,7 @@ export class BranchBuilder {
     }
   }
 
+  /** Writes the open page of a level, and adds it as a child to the level above. */
   #close(level: number): void {
     const { page, id } = this.#allocate();
     const open = this.#levels[level] as Level;
@@ -47,6 +48,7 @@ export class BranchBuilder {
     writePageHeader(page, { id, flags: pageFlags.branch, count: keys.length, overflow: 0 });
     let data = PAGE_HEADER_BYTES + keys.length * ELEMENT_BYTES;
     for (const [i, key] of keys.entries()) {
+      // A branch element holds the distance to its key (4 bytes), the key size (4) and the page ID of the child (8).
       const element = PAGE_HEADER_BYTES + i * ELEMENT_BYTES;
       page.writeUInt32LE(data - element, element);
       page.writeUInt32LE(key.length, element + 4);

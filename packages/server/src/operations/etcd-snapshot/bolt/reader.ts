@@ -93,6 +93,8 @@ export class BoltReader implements PageSource {
     const fileOffset = id * pageSize;
     if (this.file.readSync(head, fileOffset) < pageSize) this.fail(id, 'unexpected end of file');
     if (readId(head, 0) !== id) this.fail(id, 'the page header has a different page ID');
+    // The header ends with the number of overflow pages. A page that is visited twice means that the tree has a cycle or a shared
+    // page.
     const end = id + 1 + head.readUInt32LE(12);
     if (end > pages) this.fail(id, 'the page extends past the end of the file');
     for (let offset = id; offset < end; offset++) {

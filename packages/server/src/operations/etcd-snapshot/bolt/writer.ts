@@ -115,7 +115,7 @@ export class BoltWriter {
 
   #add(key: Uint8Array, value: Uint8Array, flags: number): void {
     const leaf = this.#leaf;
-    const size = PAGE_HEADER_BYTES + leaf.byteLength + BUCKET_BYTES + key.length + value.length;
+    const size = PAGE_HEADER_BYTES + leaf.byteLength + ELEMENT_BYTES + key.length + value.length;
     if (size > PAGE_BYTES) this.#endLeaf();
     leaf.add(key, value, flags);
   }
