@@ -57,6 +57,7 @@ export function canonicalJson(message: object): string {
 export function formatMessage(message: object): string {
   const isDefault = (value: unknown): boolean =>
     value === 0 || value === '' || value === '0' || value === false || (Array.isArray(value) && value.length === 0);
+  // Values are padded with "·" and with text between "«" and "»". Read as Latin-1, each of these characters is preceded by "Â".
   return JSON.stringify(toPlain(message), (_, value: unknown) => (isDefault(value) ? undefined : value)).replaceAll(/"|Â·|Â«[^»]*»/g, '');
 }
 

@@ -68,6 +68,30 @@ interface Sighting {
   readonly ms: number;
 }
 
+/** The first byte of a command, which identifies its kind (packages/mvcc/FORMAT.md). */
+const TAG = {
+  put: 1,
+  deleteRange: 2,
+  txn: 3,
+  compact: 5,
+  leaseGrant: 6,
+  leaseRevoke: 7,
+  leaseKeepAlive: 8,
+  leaseTick: 9,
+  alarm: 10,
+  auth: 11,
+  withCaller: 12,
+  leaseExpiry: 14,
+  write: 16,
+  keyExpiry: 17,
+  quota: 19,
+  touch: 20,
+  numberedWrite: 22,
+  resolveWrite: 24,
+  rateLimit: 31,
+} as const;
+
+/** Collects the entries that leaders send, and decodes each one into `commands` once some member is seen to have applied it. */
 export class CommittedLog {
   readonly #options: CommittedLogOptions;
   /**
@@ -171,8 +195,9 @@ function commandsIn(data: Uint8Array): Uint8Array[] {
   return commands;
 }
 
+/** Decodes a command, which may be wrapped first in its caller and then in the number of an exactly-once write. */
 function withCaller(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'tag' | 'authRevision' | 'user' | 'writeId'> {
-  if (bytes[0] !== 12) return withWriteId(bytes);
+  if (bytes[0] !== TAG.withCaller) return withWriteId(bytes);
   const reader = new VarintReader(bytes, 1);
   const authRevision = reader.varint();
   const user = fromUtf8(reader.take(reader.varint()));
@@ -180,8 +205,8 @@ function withCaller(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'tag'
 }
 
 function withWriteId(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'tag' | 'writeId'> {
-  if (bytes[0] === 24) return { command: undefined, tag: bytes[0], writeId: keyspb.WriteId.decode(bytes.subarray(1)) };
-  if (bytes[0] !== 22) return { command: commandOf(bytes), tag: bytes[0] };
+  if (bytes[0] === TAG.resolveWrite) return { command: undefined, tag: bytes[0], writeId: keyspb.WriteId.decode(bytes.subarray(1)) };
+  if (bytes[0] !== TAG.numberedWrite) return { command: commandOf(bytes), tag: bytes[0] };
   const reader = new VarintReader(bytes, 1);
   const writeId = { session: reader.varint(), slot: reader.varint(), sequence: reader.varint() };
   return { command: commandOf(bytes.subarray(reader.at)), tag: bytes[reader.at], writeId };
@@ -199,45 +224,45 @@ function txnOrReservedLeasePut(request: pb.TxnRequest): Call {
 function commandOf(bytes: Uint8Array): Command | undefined {
   const body = bytes.subarray(1);
   switch (bytes[0]) {
-    case 1:
+    case TAG.put:
       return { kind: 'put', request: pb.PutRequest.decode(body) };
-    case 2:
+    case TAG.deleteRange:
       return { kind: 'delete-range', request: pb.DeleteRangeRequest.decode(body) };
-    case 3:
+    case TAG.txn:
       return txnOrReservedLeasePut(pb.TxnRequest.decode(body));
-    case 5:
+    case TAG.compact:
       return { kind: 'compact', request: pb.CompactionRequest.decode(body) };
-    case 6:
+    case TAG.leaseGrant:
       return { kind: 'lease-grant', request: pb.LeaseGrantRequest.decode(body) };
-    case 7:
+    case TAG.leaseRevoke:
       return { kind: 'lease-revoke', request: pb.LeaseRevokeRequest.decode(body) };
-    case 8:
+    case TAG.leaseKeepAlive:
       return { kind: 'lease-keep-alive', request: pb.LeaseKeepAliveRequest.decode(body) };
-    case 9: {
+    case TAG.leaseTick: {
       const reader = new VarintReader(body);
       return { kind: 'tick', fromMs: reader.varint(), toMs: reader.varint() };
     }
-    case 10:
+    case TAG.alarm:
       return { kind: 'alarm', request: pb.AlarmRequest.decode(body) };
-    case 11:
+    case TAG.auth:
       return { kind: 'auth', method: body[0] ?? 0 };
-    case 14: {
+    case TAG.leaseExpiry: {
       const reader = new VarintReader(body);
       const leases: LeaseExpiry['leases'][number][] = [];
       while (!reader.done && reader.ok)
         leases.push({ id: Buffer.from(reader.take(8)).readBigInt64BE(), ttl: reader.varint(), endsMs: reader.varint() });
       return { kind: 'end', leases };
     }
-    case 16:
-    case 20: {
+    case TAG.write:
+    case TAG.touch: {
       const { request = keyspb.WriteRequest.create(), ...times } = keyspb.WriteCommand.decode(body);
-      return { kind: 'write', request, ...times, isTouch: bytes[0] === 20 };
+      return { kind: 'write', request, ...times, isTouch: bytes[0] === TAG.touch };
     }
-    case 17:
+    case TAG.keyExpiry:
       return { kind: 'expire', ...keyspb.ExpireCommand.decode(body) };
-    case 19:
+    case TAG.quota:
       return { kind: 'quota', request: quotapb.QuotaCommand.decode(body) };
-    case 31:
+    case TAG.rateLimit:
       return { kind: 'quota', request: { change: { case: 'setRateLimit', value: quotapb.RateLimit.decode(body) }, countKeys: 0 } };
     default:
       return undefined;

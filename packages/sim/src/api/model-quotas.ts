@@ -1,5 +1,8 @@
 // The quotas of the API model, as quota.proto and docs/operations/multi-tenancy.md describe them. The model keeps no
 // counters: it adds up the keys whenever it needs a usage, so it cannot share an accounting error with the store.
+//
+// The store counts the existing keys of a new quota in steps of `countKeys` keys, each a command in the log. The model follows
+// those steps, because until the last one, the usage of the quota includes only the keys counted so far.
 import { quote } from '@distrokv/base';
 import type { quotapb } from '@distrokv/proto';
 import { bytesOf, textOf } from './calls.ts';

@@ -58,7 +58,10 @@ export class Replay {
   /** The store's compaction revision at each position. */
   readonly compactions: number[] = [-1];
   readonly #leases = new Map<bigint, { endsMs: number; renewedAt: number }>();
-  /** The highest used sequence number of each slot. No simulated session ends, and no application touches a key. */
+  /**
+   * For exactly-once writes, the highest used sequence number of each slot of a session. The model can be this simple because no
+   * simulated session ends, and no application touches a key.
+   */
   readonly #slots = new Map<string, number>();
   #clockMs = 0;
   #authRevision = 1;
@@ -76,10 +79,15 @@ export class Replay {
     return this.#leases;
   }
 
+  /**
+   * Applies the next command. A numbered write is skipped if its number is used up, which happens when a write with that number
+   * changes a key, or when the client resolves the number, in a record without a `command`.
+   */
   step(committed: CommittedCommand): ReplayStep {
     const { command, writeId, authRevision = this.#authRevision } = committed;
     if (writeId === undefined || authRevision !== this.#authRevision) return this.#apply(committed);
-    const [slot, before] = [`${writeId.session}/${writeId.slot}`, this.model.revision];
+    const slot = `${writeId.session}/${writeId.slot}`;
+    const before = this.model.revision;
     if (writeId.sequence <= (this.#slots.get(slot) ?? 0)) return this.#apply({ ...committed, command: undefined });
     const step = this.#apply(committed);
     if (command === undefined || this.model.revision > before) this.#slots.set(slot, writeId.sequence);
