@@ -1,4 +1,8 @@
 // Writes outside transactions: `Space.set`, `setMany`, `delete`, `clear` and `touch`.
+//
+// Each call validates its arguments, turns options such as `ifRevision` and `holding` into the conditions of its commit, and
+// sends the write through `session.order`. That keeps a FIFO lock for each key, called its line, so that the writes to one key
+// take effect in the order of their calls (order/key-order.ts).
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { isStripping, keepUnknownFields } from '../codecs/unknown-fields/index.ts';
 import { KvError } from '../errors/errors.ts';
@@ -23,11 +27,13 @@ export async function set<V, K>(ns: Namespace<V, K>, key: K, value: V, options: 
   const { session } = ns;
   const { write, conditions } = putOfSet(ns, key, value, options);
   const { ifRevision = 0 } = options;
+  // The schema drops the fields that it does not know, so the stored record is read first in order to keep them.
   if (ifRevision > 0 && isStripping(ns.values))
     return session.order.write(write.key, options, async (call) => {
       const [old] = await readLatest(session, [write.key], call);
       return (await sendPut(session, conditions, changing(ns, old, write, value, ifRevision), call)).header?.revision ?? 0;
     });
+  // If the key is idle, this call takes its line and sends at once. Otherwise it waits behind the earlier writes.
   const line = session.order.tryEnter(write.key);
   if (line === undefined)
     return (await session.order.pipeline(write.key, options, (call) => sendPut(session, conditions, write, call))).header?.revision ?? 0;
@@ -69,7 +75,8 @@ function sendPut(session: Session, conditions: readonly Condition[], write: Put,
 
 export async function setMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K, V>>, options: SetManyOptions): Promise<number> {
   const { session } = ns;
-  const [writes, conditions] = [putsOfSetMany(ns, pairs, options), claimConditions(options.holding)];
+  const writes = putsOfSetMany(ns, pairs, options);
+  const conditions = claimConditions(options.holding);
   const keys = writes.map(({ key }) => key);
   return (await session.order.writeAll(keys, options, () => commitAll(session, conditions, writes, options))).header?.revision ?? 0;
 }
@@ -116,13 +123,16 @@ function revisionCondition(key: Uint8Array, options: { readonly ifRevision?: num
   return [unchanged(key, Number(ifRevision))];
 }
 
-/** Two namespaces in which each key of a space has a namesake. */
+/**
+ * The keys that belong with each key of a space: they have the same name in two other namespaces. A queue's dead jobs use this,
+ * because deleting one also deletes its failure reason.
+ */
 export interface Companions<K> {
-  /** The namesake is deleted together with the key. */
+  /** The companion key in this namespace is deleted together with the key. */
   readonly deleted: Namespace<unknown, K>;
-  /** The deletion also takes its turn among the writes to the namesake. */
+  /** The deletion is also ordered among the writes to the companion key in this namespace. */
   readonly ordered: Namespace<unknown, K>;
-  /** Rejects if `clear` must not delete these keys and their namesakes, and otherwise returns its further conditions. */
+  /** Rejects if `clear` must not delete these keys and their companions, and otherwise returns its further conditions. */
   readonly checkClear: (range: Range, deleted: Range, call: Call) => Promise<readonly Condition[]>;
 }
 
@@ -166,7 +176,8 @@ export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, option
   const range = ns.range(bounds);
   if (range === undefined) return clearNothing(ns, bounds, options);
   const conditions = claimConditions(options.holding);
-  const [deleted, ordered] = [companions?.deleted.range(bounds), companions?.ordered.range(bounds)];
+  const deleted = companions?.deleted.range(bounds);
+  const ordered = companions?.ordered.range(bounds);
   return session.order.deleteRanges(ordered ? [range, ordered] : [range], options, async () => {
     if (ns.boundTypes !== undefined) await ns.boundTypes.checkDeletion(session, bounds, options);
     const further = companions && deleted ? await companions.checkClear(range, deleted, options) : [];
@@ -174,14 +185,17 @@ export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, option
   });
 }
 
-/** Bounds may describe an empty range only because of their types, as '9' to '10' does. */
+/**
+ * Handles a `clear` of an empty range. The bounds are still checked, because a range may be empty only because they have the
+ * wrong type, as with the strings '9' to '10' for numeric keys.
+ */
 export async function clearNothing<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, options: Guard): Promise<number> {
   await ns.boundTypes?.checkDeletion(ns.session, bounds, options);
   await checkClaim(ns.session, options);
   return 0;
 }
 
-/** Returns the number of keys that it has deleted in `range`. */
+/** Deletes `range`, and `also` in the same commit. Returns the number of keys that were deleted in `range`. */
 export async function deleteRange(
   session: Session,
   conditions: readonly Condition[],
@@ -198,7 +212,8 @@ export async function deleteRange(
 
 export async function touch<V, K>(ns: Namespace<V, K>, key: K, ttl: Ttl, options: Call): Promise<boolean> {
   const expiry = expiryOfTouch(ns.session, ttl, options);
-  const [{ session }, fullKey] = [ns, ns.encodeKey(key)];
+  const { session } = ns;
+  const fullKey = ns.encodeKey(key);
   return session.order.pipeline(fullKey, options, (call) => touchKey(session, fullKey, expiry, call));
 }
 
@@ -214,6 +229,7 @@ export function expiryOfTouch(session: Session, ttl: Ttl, options: Call): Expiry
 export async function touchKey(session: Session, key: Uint8Array, expiry: Expiry, call: Call): Promise<boolean> {
   const response = await session.keys.write({ txn: undefined, changes: [keyChange(keyspb.KeyChangeKind.TOUCH, { key }, expiry)] }, call);
   if (response !== undefined) return response.results[0]?.found === true;
+  // The comparison holds if the key is absent, so the put is in the failure branch.
   const { compare } = unchanged(key, 0);
   const { succeeded } = await session.leases.withLeases([expiry], call, ([lease = 0n]) => {
     const value = pb.PutRequest.create({ key, lease, ignoreValue: true });

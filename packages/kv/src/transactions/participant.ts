@@ -1,4 +1,6 @@
-// What takes part in a transaction beside the keys of its spaces: the calls on jobs. A transaction knows only this interface.
+// The interface between a transaction and the job queues. Besides reading and writing keys, a transaction's function can call
+// `send`, `cancel` and `notify` on jobs. Each attempt delegates those calls to its *participant* (queue/transaction-jobs.ts),
+// which adds conditions and operations to the commit. The transaction itself thus knows nothing about queues.
 import type { etcdserverpb } from '@distrokv/proto';
 import type { Guard } from '../api/call.ts';
 import type { Session } from '../session/session.ts';
@@ -13,7 +15,7 @@ export interface JoinedAttempt {
   readonly read: <A extends { readonly revision: number }>(read: (at: number | undefined) => Promise<A>) => Promise<A>;
   /** Buffers a write, which the attempt's own reads then see. */
   readonly write: (put: Put) => void;
-  /** Must precede the effects of each call. It throws if the transaction's function has ended. */
+  /** The participant must call this before each of its calls takes effect. It throws if the transaction's function has ended. */
   readonly countCall: () => void;
 }
 
@@ -26,11 +28,14 @@ export interface CommitPart {
 export interface Participant extends Pick<Transaction<unknown, unknown>, 'send' | 'cancel' | 'notify'> {
   /** Whether the attempt must commit even if it has buffered no write. The other members are used only then. */
   readonly isActive: boolean;
-  /** The keys whose earlier writes the commit must follow. */
+  /** The commit waits for this store's earlier writes to these keys, so that writes take effect in the order of their calls. */
   readonly keys: readonly Uint8Array[];
   /** Waits for the calls that the function has not awaited, and rejects if any call has. */
   finish(): Promise<void>;
-  /** `otherKeys` counts what else the transaction reads and writes. */
+  /**
+   * Returns what the commit must include. `otherKeys` counts the keys and ranges that the rest of the transaction reads and
+   * writes, and `isRetry` says whether the transaction has been retried.
+   */
   plan(otherKeys: number, isRetry: boolean): Promise<CommitPart[]>;
 }
 

@@ -1,5 +1,7 @@
-// What one attempt of a transaction reads: the store at the revision of its first read. It keeps the read set, as the conditions
-// under which those reads still hold.
+// What one attempt of a transaction reads: the store at the revision of its first read.
+//
+// The snapshot records the read set as conditions, such as "this key still has this mod revision", which the commit then checks.
+// Gets that start in the same microtask, as in a `Promise.all`, share one request.
 import { KEY_EXPIRY_LEASE, type mvccpb } from '@distrokv/proto';
 import type { Call } from '../api/call.ts';
 import { KvError, orRolledBack } from '../errors/errors.ts';
@@ -10,7 +12,7 @@ import type { LaterRead } from './overdue-reads.ts';
 import { readChunks } from '../spaces/reads.ts';
 
 export class Snapshot {
-  /** The reads after the first that have returned pairs with a TTL. */
+  /** The reads after the first that have returned pairs with a TTL. Those pairs may have expired already (overdue-reads.ts). */
   readonly unchecked: LaterRead[] = [];
   /** Set if a read failed because its revision was compacted. The attempt must then be retried. */
   compactedError: KvError | undefined;
@@ -21,7 +23,7 @@ export class Snapshot {
   /** The gets that have not been sent yet. */
   #batch: Batch | undefined;
   #keyConditions: Map<string, Condition> | undefined;
-  /** The gets that `#keyConditions` lacks. A transaction that only reads never needs their conditions. */
+  /** The gets that are not in `#keyConditions` yet. Their conditions are built on demand, since a read-only transaction needs none. */
   readonly #newGets: { readonly key: Uint8Array; readonly modRevision: number }[] = [];
   readonly #rangesRead: Condition[] = [];
   #isEnded = false;
@@ -31,7 +33,7 @@ export class Snapshot {
     this.#options = options;
   }
 
-  /** Whether a read has begun, so that the next one will not be of the present. */
+  /** Whether the first read has begun, so that the next one will use its revision instead of the latest. */
   get isFixed(): boolean {
     return this.#revision !== undefined;
   }
@@ -65,6 +67,7 @@ export class Snapshot {
     this.#rangesRead.push(range);
   }
 
+  /** The conditions on single keys, by `mapKeyOf` of the key. It first moves `#newGets` into them. */
   get #keysRead(): Map<string, Condition> {
     const conditions = (this.#keyConditions ??= new Map<string, Condition>());
     for (const { key, modRevision } of this.#newGets) conditions.set(mapKeyOf(key), unchanged(key, modRevision));
@@ -72,7 +75,10 @@ export class Snapshot {
     return conditions;
   }
 
-  /** Like `fetch`, from memory. The latest value of a key is also its value at this revision, unless it was written after that. */
+  /**
+   * Like `fetch`, but from the session's in-memory fast path. That has only the latest value of a key, which is also its value at
+   * this revision unless it was written later. Returns undefined if the caller must use `fetch`.
+   */
   peek(key: Uint8Array): Peeked | undefined {
     this.throwIfEnded();
     const at = this.#revision;
@@ -94,9 +100,10 @@ export class Snapshot {
     try {
       pair = (await fetched).pairs[position];
     } catch (error) {
-      // The server refuses the whole request for one key, and does not say for which.
+      // The server denies the whole request if one key lacks permission, and does not say which, so each key is read again alone.
       if (keys.length === 1 || !isDenied(error)) throw error;
-      // The gets end together. Otherwise a function that catches the denial of a `Promise.all` would return before the others.
+      // All gets of the batch wait for all of these reads. Otherwise a function that catches the denial from a `Promise.all`
+      // would return while its other gets are still open.
       batch.retried ??= Promise.allSettled(keys.map((each) => this.read((at) => this.#fetchOne(each, at))));
       const retry = (await batch.retried)[position] as PromiseSettledResult<Fetched>;
       if (retry.status === 'rejected') throw retry.reason;
@@ -126,12 +133,12 @@ export class Snapshot {
 
   async #fetchMany(keys: readonly Uint8Array[], at: number | undefined): Promise<Fetched> {
     const { pairs, firstKeys, revision } = await readChunks(this.#session, keys, at ?? 0, this.#options);
-    // Only the first request of a batch can have read the present.
+    // A large batch takes several requests, and only the first, with `firstKeys` keys, can have read the latest revision.
     this.noteLaterRead(pairs.slice(at === undefined ? firstKeys : 0).filter((pair) => pair !== undefined));
     return { pairs, revision };
   }
 
-  /** See `unchecked`. */
+  /** Adds a read after the first to `unchecked`, if any of its pairs has a TTL. `range` is given for a listing. */
   noteLaterRead(pairs: readonly mvccpb.KeyValue[], range?: Range): void {
     const expiring = pairs.filter(({ lease }) => lease === KEY_EXPIRY_LEASE);
     if (expiring.length > 0) this.unchecked.push({ expiring, range });
@@ -147,11 +154,13 @@ export class Snapshot {
       this.#revision = first.then(
         ({ revision }) => void (this.#revision = revision),
         (error: unknown) => {
-          // After a denial, the next read becomes the first. In an outage, each would wait out a timeout in its turn.
+          // After a denial, the next read becomes the first. Any other error fails the waiting reads too, because in an outage
+          // each of them would otherwise wait for its own timeout.
           if (!isDenied(error)) throw error;
           this.#revision = undefined;
         },
       );
+      // The caller gets the error from `first`, so this promise must not count as an unhandled rejection.
       this.#revision.catch(() => undefined);
       return await first;
     } catch (error) {

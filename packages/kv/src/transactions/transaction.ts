@@ -1,6 +1,6 @@
 // `Space.transaction`: serializable transactions with optimistic concurrency control, like the STM in etcd's Go client.
 //
-// All reads of an attempt use the revision of its first read (transaction-snapshot.ts), and writes are buffered
+// All reads of an attempt use the revision of its first read (snapshot.ts), and writes are buffered
 // (buffered-writes.ts). When the function returns, one etcd transaction applies the writes on the condition that nothing in
 // the read set has changed. Each key that was read is compared by mod revision, and each listed range is checked for newer
 // keys, which prevents phantoms. ../indexes/calls/snapshot.ts does the same for the range of an index. On a conflict the function
@@ -38,11 +38,13 @@ import { Snapshot } from './snapshot.ts';
 import { ValuesRead } from './values-read.ts';
 
 /**
- * How often a commit is repeated at once if the leading digits of a counter have changed. Most losers can then pass together,
- * whereas queued they would take two round trips each. The limit keeps a large burst from repeating all its requests many times.
+ * How often a commit is repeated at once after the guard of a counter has failed because the count's leading digits changed
+ * (spaces/counter-guard.ts). Most of the failed commits can then pass together, whereas in the local queue for the key they would
+ * take two round trips each. The limit keeps a large burst from repeating all its requests many times.
  */
 const MAX_UNQUEUED_RETRIES = 3;
 
+/** Runs attempts of `run` until one succeeds, the function throws, or the time for retries is used up. */
 export async function transaction<T, V, K>(
   ns: Namespace<V, K>,
   run: (tx: Transaction<V, K>) => Promise<T>,
@@ -52,6 +54,7 @@ export async function transaction<T, V, K>(
   const { session } = ns;
   checkOptions('transaction', options, { holding: true, signal: true });
   using retries = new ConflictRetries(session);
+  // A rehearsal runs the function one extra time and discards its writes, as a conflict would.
   if (session.rehearses) {
     const dryRun = new Attempt(session, options, join);
     await dryRun.run(() => run(dryRun.in(ns)));
@@ -67,6 +70,8 @@ export async function transaction<T, V, K>(
     } catch (reason) {
       outcome = { status: 'rejected', reason };
     }
+    // No commit has validated the reads, so they may have returned expired keys. If so, the function runs again
+    // (overdue-reads.ts).
     if (!attempt.isCheckedByCommit && attempt.snapshot.unchecked.length > 0) {
       overdue ??= new OverdueReads(session, options);
       if (await isInDoubt(overdue, attempt, outcome)) continue;
@@ -82,7 +87,10 @@ export async function transaction<T, V, K>(
   }
 }
 
-/** Whether the outcome may rest on an expired key. If that cannot be checked, a result is lost, but the function's error is kept. */
+/**
+ * Whether the outcome may rest on an expired key. If the check itself fails, its error replaces a result of the function, but not
+ * an error that the function has thrown.
+ */
 async function isInDoubt(overdue: OverdueReads, attempt: Attempt, outcome: PromiseSettledResult<unknown>): Promise<boolean> {
   if (outcome.status === 'fulfilled') return overdue.includeAny(attempt.snapshot.unchecked);
   // In an outage, another request would only delay the error.
@@ -92,9 +100,10 @@ async function isInDoubt(overdue: OverdueReads, attempt: Attempt, outcome: Promi
 /** The function's result, or the reason why nothing was written. */
 type AttemptResult<T> = { readonly result: T; readonly error?: undefined } | { readonly result?: undefined; readonly error: KvError };
 
+/** One run of the transaction's function, with its snapshot, its buffered writes and its commit. */
 class Attempt {
   readonly snapshot: Snapshot;
-  /** Set while a commit answers for the reads. The function must then not run again because of `Snapshot.unchecked`. */
+  /** Set if a commit validates the reads. The function must then not run again because of `Snapshot.unchecked`. */
   isCheckedByCommit = false;
   readonly #session: Session;
   readonly #options: Guard;
@@ -104,7 +113,7 @@ class Attempt {
   #valuesRead: ValuesRead | undefined;
   /** For the keys of `#writes` that are records of an indexed space, that space. */
   #tables: Map<string, Table<unknown, unknown>> | undefined;
-  /** The indexed spaces for which it has a handle. */
+  /** The indexed spaces for which `in` has returned a handle. */
   #indexed: Set<Table<unknown, unknown>> | undefined;
   /** The calls of `get`, `list` and `find` whose results the function has not received yet. */
   #openReads = 0;
@@ -127,7 +136,12 @@ class Attempt {
     });
   }
 
-  /** Calls the transaction's function. Afterward, any read or write throws. */
+  /**
+   * Calls the transaction's function. Afterward, any read or write throws.
+   *
+   * It also detects a missing `await`. If the function has written and returns while one of its reads is still open, the writes
+   * that depend on that read would be lost, so this throws a TypeError instead of letting the rest commit.
+   */
   async run<T>(run: () => Promise<T>): Promise<T> {
     try {
       const result = await run();
@@ -154,7 +168,10 @@ class Attempt {
     }
   }
 
-  /** `followed` has the keys whose earlier writes an attempt has already waited for. */
+  /**
+   * Runs the function and commits its writes. `followed` has the keys for which an attempt of this transaction has already waited
+   * for the store's earlier writes.
+   */
   async execute<T>(run: () => Promise<T>, retries: ConflictRetries, followed: Set<string>): Promise<AttemptResult<T>> {
     let result: T;
     try {
@@ -176,8 +193,11 @@ class Attempt {
       retries.release();
       await earlierWrites;
     }
+    // A counter is bounded if its schema could reject the sum. Each round of the loop checks the latest counts, guards them with
+    // conditions, and commits. The loop repeats only if such a guard fails.
     const bounded = [...this.#writes.values()].filter((write) => 'by' in write).filter(isBounded);
-    let [unqueuedRetries, hasQueued] = [0, false];
+    let unqueuedRetries = 0;
+    let hasQueued = false;
     for (;;) {
       const outdated = bounded.length > 0 ? await this.#guardCounters(bounded) : undefined;
       const error = outdated ?? (await this.#commit(retries));
@@ -185,11 +205,13 @@ class Attempt {
       // A count that the function has not read cannot change its result, so only the commit is repeated.
       const counter = bounded.find(({ key }) => error.code === 'conflict' && error.key !== undefined && equalBytes(key, error.key));
       if (counter === undefined || this.snapshot.hasRead(counter.key)) {
-        // The commit has deleted only the overdue keys that it compares, so the next attempt could list further ones.
+        // After a conflict, the reads still need the check for expired keys. The server has deleted only the expired keys that
+        // the commit compared, so the next attempt could list further ones.
         this.isCheckedByCommit = error.code !== 'conflict';
         return { error };
       }
       const { guard } = this.#writes.get(mapKeyOf(counter.key)) as CheckedIncrement;
+      // A wide guard lets many increments pass together, so the first few retries skip the local queue for the key.
       if (guard?.isWide === true && !hasQueued && unqueuedRetries++ < MAX_UNQUEUED_RETRIES) continue;
       if (!(await retries.next(this.#options.signal, counter.key))) {
         // A function that has used up the time for retries still gets one turn.
@@ -200,7 +222,10 @@ class Attempt {
     }
   }
 
-  /** A retry does not wait for a key again, because the writes in its line are then those of later calls. */
+  /**
+   * Returns the written keys that are not in `followed` yet, and adds them to it. A retry does not wait for a key again, because
+   * the writes that are queued for it by then come from later calls.
+   */
   #keysToFollow(followed: Set<string>): Uint8Array[] {
     const keys: Uint8Array[] = [];
     for (const [id, write] of this.#writes) if (!followed.has(id) && followed.add(id)) keys.push(keyOf(write));
@@ -208,7 +233,7 @@ class Attempt {
     return keys;
   }
 
-  /** Returns the reason why nothing was written. */
+  /** Commits the buffered writes. Returns undefined on success, and otherwise the reason why nothing was written. */
   async #commit(retries: ConflictRetries): Promise<KvError | undefined> {
     for (const table of this.#indexed ?? [])
       for (const [id, write] of this.#writes) if (this.#tables?.has(id) !== true) checkOutside(table, keyOf(write));
@@ -221,7 +246,10 @@ class Attempt {
     return (await commit(this.#session, conditions, [...this.#writes.values(), ...parts], this.#options, false, retries)).error;
   }
 
-  /** Returns the reason why nothing was written, or throws it if that is a duplicate in a unique index. */
+  /**
+   * Like `#commit`, and also writes the index entries of the records. A duplicate in a unique index is thrown, but only after a
+   * commit without writes has shown that the reads still hold.
+   */
   async #commitWithEntries(
     tables: ReadonlyMap<string, Table<unknown, unknown>>,
     conditions: readonly Condition[],
@@ -248,6 +276,7 @@ class Attempt {
     });
   }
 
+  /** Returns the handle through which the function reads and writes one space. */
   in<V, K>(ns: Namespace<V, K>): Transaction<V, K> {
     const table = isTable(ns) ? (ns as Table<unknown, unknown>) : undefined;
     const handle: Transaction<V, K> = {
@@ -387,6 +416,7 @@ class Attempt {
     );
     await ns.boundTypes?.checkRead(this.#session, bounds, this.#options, pairs[0]?.key);
     if (isLater) this.snapshot.noteLaterRead(pairs, range);
+    // If the limit has cut the listing short, only the part of the range up to its last key joins the read set.
     const last = pairs.at(-1);
     const upToLast = last && (reverse ? { ...range, key: last.key } : { ...range, rangeEnd: successor(last.key) });
     const seen = upToLast === undefined || pairs.length < fetchLimit ? range : upToLast;
@@ -404,7 +434,9 @@ class Attempt {
 
   async #listByIndex<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, options: IndexBounds & Order): Promise<[K, V][]> {
     const { reverse = false } = checkOptions('list', options, { ...INDEX_BOUND_OPTIONS, limit: true, reverse: true });
-    const [range, limit, { signal }] = [index.range(options), limitOf(options), this.#options];
+    const range = index.range(options);
+    const limit = limitOf(options);
+    const { signal } = this.#options;
     if (range === undefined) await index.boundTypes.checkRead(this.#session, options, this.#options);
     if (range === undefined || limit === 0) return [];
     const buffered = this.#bufferedRecords().filter((record) => equalBytes(record.table.prefix, table.prefix));

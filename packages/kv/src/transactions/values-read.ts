@@ -1,8 +1,10 @@
-// The records that a transaction has read through a schema. Writing one back keeps the fields that the schema does not know,
-// and an object that is written under another key takes its own along.
+// Tracks the records that a transaction has read through a schema, so that its writes keep their *unknown fields*: stored fields
+// that the schema drops, and that another release of the application may need (codecs/unknown-fields/index.ts). A record that is
+// written back keeps its unknown fields, and an object that is moved to another record takes its own along.
 //
-// Usually no record has such fields, and every write is stored as it is. The bookkeeping is therefore put off until a record
-// turns out to have some, or another codec comes into play. Only what the caller could change is looked at during a read.
+// Usually no record has such fields, and every write is stored as it is. The bookkeeping is therefore deferred until a record
+// turns out to have some, or a second codec is used. A read at once examines only the decoded value, because the caller may
+// modify it afterward.
 import { equalBytes, quote } from '@distrokv/base';
 import { Given } from '../codecs/unknown-fields/given.ts';
 import { type Received, type Source, keepUnknownFields, receive, receiveAgain, receiveEncoded } from '../codecs/unknown-fields/index.ts';
@@ -14,7 +16,7 @@ import type { Namespace } from '../spaces/namespace.ts';
 interface Version {
   readonly stored: Pick<Put, 'key' | 'value'>;
   readonly codec: object;
-  /** Undefined if that codec knows all fields. */
+  /** The value as the caller received it. It is undefined if the record has no field that `codec` does not know. */
   readonly received: Received | undefined;
 }
 
@@ -23,13 +25,15 @@ export class ValuesRead {
   readonly #records = new Map<string, Version>();
   /** For each object that a read has handed out, the version that it was a part of. */
   readonly #origins = new Map<object, Version>();
+  /** The records that were read and then deleted, by `mapKeyOf` of the key. */
   readonly #deleted = new Set<string>();
   #hasUnknownFields = false;
   /** The codec of the first read. */
   #codec: object | undefined;
-  /** The changes that the fields above still lack, in order. It is undefined once they are kept up to date. */
+  /** The deferred updates of the maps and flags above, in order. It is undefined once updates are applied immediately. */
   #deferred: (() => void)[] | undefined = [];
 
+  /** Records a read. It must be called before the caller gets `decoded`, the value of `bytes`. */
   note<V, K>({ values: codec }: Namespace<V, K>, key: Uint8Array, bytes: Uint8Array, decoded: V): void {
     const received = receive(codec, bytes, decoded);
     const objects = Given.objectsIn(decoded);
@@ -38,6 +42,8 @@ export class ValuesRead {
     this.#apply(() => {
       const id = mapKeyOf(key);
       const earlier = this.#records.get(id);
+      // A second read of an unchanged record shares the version of the first. `receiveAgain` adds the new objects to that
+      // version.
       const isSame =
         earlier?.codec === codec && equalBytes(earlier.stored.value, bytes) && receiveAgain(earlier.received, received, decoded);
       const version = isSame ? earlier : { stored: { key, value: bytes }, codec, received };
@@ -65,14 +71,16 @@ export class ValuesRead {
 
     this.#catchUp();
     const record = this.#records.get(mapKeyOf(key));
-    const isOwn = record?.codec === codec;
+    const isSameCodec = record?.codec === codec;
     const isForeign = (object: object): boolean => this.#isForeignTo(record, object);
-    const change = { given, encoded: put.value, received: isOwn ? record.received : undefined, isForeign };
-    const changed = isOwn && record.received === undefined ? undefined : record?.stored;
+    const change = { given, encoded: put.value, received: isSameCodec ? record.received : undefined, isForeign };
+    // The stored record is needed unless this codec is known to have seen all of its fields.
+    const changed = isSameCodec && record.received === undefined ? undefined : record?.stored;
     const value = keepUnknownFields(codec, changed, change, this.#sourcesOf(given, key, codec, isForeign));
     if (record === undefined) return value === put.value ? put : { ...put, value };
 
-    // Such a write has no purpose but to remove those fields, which may be secret, and it must not seem to have done so.
+    // A record that is written back unchanged, with its TTL kept, can only be meant to remove its unknown fields. They may be
+    // secret, so the write throws instead of silently keeping them.
     const isWrittenBack =
       value !== put.value && this.#origins.get(given as object) === record && put.expiry === 'keep' && !Given.hasUndefined(given);
     if (isWrittenBack && equalBytes(value, unchanged(ns, record.stored)))
@@ -96,19 +104,24 @@ export class ValuesRead {
     else this.#deferred.push(change);
   }
 
+  /** Applies the deferred updates, and stops deferring. */
   #catchUp(): void {
     for (const change of this.#deferred ?? []) change();
     this.#deferred = undefined;
   }
 
+  /** Whether the caller has received `object` as a part of a record other than `version`. */
   #isForeignTo(version: Version | undefined, object: object): boolean {
     const origin = this.#origins.get(object);
     if (origin === undefined || origin === version || version?.received?.parts.has(object) === true) return false;
-    // Another codec has read the same record.
+    // The object is not foreign if it comes from a read of the same key through another codec.
     return version === undefined || origin.codec === version.codec || !equalBytes(origin.stored.key, version.stored.key);
   }
 
-  /** Fields do not go to a space with another codec, whose schema may be there to keep them out. */
+  /**
+   * Returns the other records from which `given` has taken objects, and whose unknown fields may come along. Fields do not move
+   * to a space with another codec, whose schema may be there to keep them out.
+   */
   #sourcesOf(given: unknown, key: Uint8Array, codec: object, isForeign: (object: object) => boolean): Source[] {
     if (!this.#hasUnknownFields) return [];
     const origins = new Set(
