@@ -1,8 +1,9 @@
-// Copies a file, which is also how a log is fenced after a takeover of the directory lock.
+// Copies a file. Copying a log over itself is also how it is fenced against its former owner, after a takeover of the directory
+// lock.
 //
-// A former owner may have a write waiting in its thread pool or its kernel, and no check of its own can stop that. Once the
-// log has been replaced by a copy, that write goes to a file without a name. If it arrives during the copy, the copy has all,
-// part or none of it, as after a crash.
+// The former owner may still have a write waiting in its thread pool or its kernel, which it can no longer stop. Once the copy
+// has replaced the log, that write goes to the old, unlinked file. If the write arrives during the copy, the copy has all, part
+// or none of it, as after a crash.
 import type { FileSystem } from '@distrokv/env';
 
 const BUFFER_BYTES = 1 << 20;

@@ -1,5 +1,5 @@
 // Streams a log file through a sliding window, for logs that are too large to load into memory. The results are the
-// same as those of `readLog`.
+// same as those of `readLog` in log-file.ts, which describes the format.
 import { readUint32 } from '@distrokv/base';
 import { type File, fsError } from '@distrokv/env';
 import {
@@ -15,6 +15,9 @@ import {
 } from './log-file.ts';
 
 const WINDOW_BYTES = 1 << 20;
+/** The offsets of two fields of a record header: the payload's length, and how far the file was synced when it was written. */
+const LENGTH_AT = 8;
+const SYNCED_AT = 12;
 
 export interface ScannedLog extends Pick<LogContents, 'salt' | 'end' | 'unproven'> {
   /** True if only zeros, such as a writer preallocates, follow `end`. */
@@ -41,15 +44,17 @@ export async function scanLog(
   await window.load(0, HEADER_BYTES + 1);
   const salt = salvageLog(window.bytes.subarray(0, HEADER_BYTES + 1), kind, file.path)?.salt;
   if (salt === undefined) return undefined;
-  let [end, synced] = [HEADER_BYTES, HEADER_BYTES];
+  // `end` is the end of the last intact record, and the records prove that the file was synced up to `synced`.
+  let end = HEADER_BYTES;
+  let synced = HEADER_BYTES;
   for (;;) {
     if (!window.has(end, RECORD_HEADER_BYTES)) await window.load(end, RECORD_HEADER_BYTES);
     if (!isRecordHeader(window.bytes, end - window.start, end, salt)) break;
-    const length = RECORD_HEADER_BYTES + readUint32(window.bytes, end - window.start + 8);
+    const length = RECORD_HEADER_BYTES + readUint32(window.bytes, end - window.start + LENGTH_AT);
     if (!window.has(end, length)) await window.load(end, length);
     const payload = recordAt(window.bytes, end - window.start, end, salt);
     if (payload === undefined) break;
-    synced = Math.max(synced, Math.min(end, readUint32(window.bytes, end - window.start + 12)));
+    synced = Math.max(synced, Math.min(end, readUint32(window.bytes, end - window.start + SYNCED_AT)));
     if (payload.length > 0) onRecord(payload, end, salt);
     end += length;
   }
@@ -57,7 +62,10 @@ export async function scanLog(
   return { salt, end, unproven, hasZeroTail: await isTailZeroed(window, end, salt, file.path) };
 }
 
-/** Returns whether only zeros follow `end`. Throws LsmError `corrupt` if a sync proof follows it. */
+/**
+ * Returns whether only zeros follow `end`. Throws LsmError `corrupt` if a later record header proves that the unreadable bytes at
+ * `end` had been synced, so that they cannot be a torn tail.
+ */
 async function isTailZeroed(window: Window, end: number, salt: number, path: string): Promise<boolean> {
   let isZeroed = true;
   // Consecutive windows overlap by one byte less than a record header, so that no header is missed.
@@ -79,6 +87,7 @@ export function areZeros(bytes: Uint8Array): boolean {
   return bytes.length === 0 || (bytes[0] === 0 && Buffer.compare(bytes.subarray(1), bytes.subarray(0, -1)) === 0);
 }
 
+/** The part of a file that is in memory. Loading another part overwrites its bytes. */
 class Window {
   /** The file's contents from offset `start`. */
   bytes: Uint8Array;
