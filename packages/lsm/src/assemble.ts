@@ -1,4 +1,5 @@
-// Constructs the engine's components and wires them together.
+// Constructs the engine's components and wires them together. Some depend on each other, so the earlier one gets a callback
+// that refers to a constant declared further down.
 import { Pacer } from '@distrokv/env';
 import { BackgroundThread } from './compaction/background-thread.ts';
 import type { TableWriteOptions } from './compaction/background-work.ts';

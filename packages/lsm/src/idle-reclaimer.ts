@@ -8,7 +8,7 @@
 //
 // Released buffers are therefore freed only by the host's next full collection. V8 runs two of those when a process has
 // become quiet, the first after eight seconds or more, and then none until it is busy again. With `afterBurst`, a second
-// and shorter check releases a large amount before they come. It would otherwise stay for as long as the host is idle.
+// and shorter check releases a large amount before those collections. It would otherwise stay for as long as the host is idle.
 import type { Timer, Timers } from '@distrokv/env';
 import type { Memtables } from './memtable/memtable-list.ts';
 import type { Reader } from './read/reader.ts';
@@ -25,7 +25,10 @@ export const THREAD_IDLE_MS = 4000;
 const BUSY_OPERATIONS = 5000;
 /** Less memory than this is not worth a flush or a periodic check. */
 const MIN_RECLAIM_BYTES = 4 << 20;
-/** This much memory makes a burst, which ends with the first `BURST_CHECK_MS` that have fewer than `BURST_OPERATIONS`. */
+/**
+ * A *burst* is activity that has left this much memory in use. It is over once a period of `BURST_CHECK_MS` has had fewer than
+ * `BURST_OPERATIONS` reads and writes.
+ */
 const BURST_BYTES = 16 << 20;
 export const BURST_CHECK_MS = 3000;
 const BURST_OPERATIONS = 30;
@@ -39,7 +42,7 @@ export interface IdleReclaimerOptions {
   readonly flush: () => void;
   /** Stops the background thread unless it has work. Returns whether no thread is running now. */
   readonly stopThread: () => boolean;
-  /** See `MemberOptions.afterBurst`. */
+  /** Enables the shorter check, and is called when the memory of a burst is released, so that the owner can release its own. */
   readonly afterBurst: (() => void) | undefined;
 }
 
@@ -85,6 +88,7 @@ export class IdleReclaimer {
     return this.#options.memtables.sequence + this.#options.reader.reads;
   }
 
+  /** Checks every `BURST_CHECK_MS` whether the burst is over, and then releases its memory. */
   #watchBurst(): void {
     const before = this.#operations;
     this.#burstTimer = this.#options.timers.after(BURST_CHECK_MS, () => {

@@ -97,6 +97,7 @@ export async function writeCompaction(work: CompactionWork, writeOptions: TableW
   }
 }
 
+/** Merges the input runs and the newer runs in `above` into one sorted stream, and writes the input entries that are still needed. */
 function merge(
   { inputs, above, below, watermarks, rangeTombstones, encoding, progress }: CompactionWork,
   writeOptions: TableWriteOptions,
@@ -115,6 +116,8 @@ function merge(
   const retention = new Retention(watermarks, new LowerLevels(below), rangeTombstones);
   const options = { ...writeOptions, ...encoding, beforeSlice };
   if (newerCursors.length === 0) return writeRun(entries, retention, options);
+  // The entries of newer runs are not written, but `retention` must see them in order to drop the input entries that they shadow.
+  // The merge ends with the inputs, even if the newer runs have more entries.
   const shadowingCursors = new Set<Cursor>(newerCursors);
   const visible = {
     get top(): Cursor | undefined {

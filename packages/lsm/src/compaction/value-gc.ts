@@ -29,6 +29,9 @@ const GARBAGE_RATIO = 1 / 4;
 const LOW_SPACE_GARBAGE_RATIO = 1 / 8;
 /** A pass aims to free this fraction of all value bytes. A larger pass would need more temporary space. */
 const PASS_RATIO = 1 / 32;
+/** A pass also aims to free this multiple of the size of all tables, since it may have to rewrite them all. */
+const PASS_TABLES_FACTOR = 4;
+/** The size that values are assumed to have after compression, as a fraction of their size before. */
 const ASSUMED_COMPRESSION_RATIO = 1 / 2;
 /** Files below this fraction of the table size are merged once there are `MANY_SMALL_FILES` more than necessary. */
 const SMALL_FILE_RATIO = 1 / 16;
@@ -88,7 +91,8 @@ export class ValueGc {
     freedBy: (file: ValueFileUsage) => number,
   ): Set<number> | undefined {
     if (candidates.length === 0) return undefined;
-    const targetBytes = Math.max(this.#files.byteLength * PASS_RATIO, 4 * version.byteLength, this.#tableBytes);
+    // The target is the largest of a share of all values, a multiple of all tables, and the target size of one table.
+    const targetBytes = Math.max(this.#files.byteLength * PASS_RATIO, PASS_TABLES_FACTOR * version.byteLength, this.#tableBytes);
     const victims = new Set<number>();
     let freedBytes = 0;
     for (const file of candidates) {
@@ -99,7 +103,10 @@ export class ValueGc {
     return freedBytes >= bytesOf(referringTo(victims, version)) ? victims : undefined;
   }
 
-  /** Every flush adds a file, however small. A rewritten table needs a file of its own, so some must remain. */
+  /**
+   * Picks small files to merge, because every flush may add one, however small. Each rewritten table gets a new value file of its
+   * own, so the pass runs only if the small files far outnumber the tables that refer to them.
+   */
   #pickSmallFiles(version: Version): Set<number> | undefined {
     if (this.#files.count < MANY_SMALL_FILES) return undefined;
     const small = this.#files.current().filter(({ byteLength }) => byteLength < this.#tableBytes * SMALL_FILE_RATIO);

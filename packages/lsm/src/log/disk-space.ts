@@ -26,6 +26,7 @@ const SYNC_BYTES = 4 << 20;
 const RESERVE_FACTOR = 1.25;
 /** The reserve grows by at least this factor, so that it rarely has to grow. */
 const GROWTH = 1.25;
+/** The reserve starts at this size, or at the fraction below of the memtable size if that is less. */
 const INITIAL_RESERVE_BYTES = 64 << 10;
 const INITIAL_RESERVE_FRACTION = 1 / 16;
 /** A disk with this much free space is unlikely to fill up while the reserve is being written. */
@@ -132,7 +133,7 @@ export class DiskSpace {
     });
   }
 
-  /** Whether the disk has so little free space that a start must use `release` and `reserveNow`. */
+  /** Whether free space is so short that recovery should release the reserve first, and then refill it with `reserveNow`. */
   async isShort(): Promise<boolean> {
     return (await this.#freeBytes()) < AMPLE_FREE_BYTES;
   }
@@ -175,7 +176,7 @@ export class DiskSpace {
     return `${this.#options.directory}/${RESERVE}`;
   }
 
-  /** Checks whether a full disk has enough space again, and retries the blocked work. */
+  /** Retries the blocked work, and ends the full state if nothing is blocked any more. Returns whether the disk has enough space. */
   async poll(): Promise<boolean> {
     const blocked = this.#blocked;
     if (blocked === undefined) return false;

@@ -62,6 +62,7 @@ export interface VersionEdit {
   readonly rangesRemoved?: readonly number[];
 }
 
+// The tags of the fields. `walFrom` has two: `LOG_FROM` if `hasLog` is true, and otherwise `WAL_FROM`.
 const KEYSPACE = 1;
 const ADDED = 2;
 const REMOVED = 3;
@@ -77,6 +78,7 @@ const WRITTEN = 12;
 const ARRIVED = 13;
 const LOG_FROM = 14;
 const LOG_END = 15;
+/** A keyspace's version mode is stored as its index in this list. */
 const MODES: readonly VersionMode[] = ['caller', 'latest'];
 
 /** Encodes an edit, leaving `headerBytes` free at the start for a record header. */

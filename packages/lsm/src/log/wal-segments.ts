@@ -1,4 +1,7 @@
 // Creates, validates, recycles and deletes WAL segment files. wal.ts explains why the log is split into segments.
+//
+// A segment's first record is its *start record*, which holds the length of the previous segment. A segment is *sealed* once
+// it takes no more appends.
 import { EMPTY, readUint32, writeUint32 } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import {
@@ -24,6 +27,9 @@ export const WAL_KIND: LogKind = { magic: 'DKVWALOG', format: 3 };
 
 /** The payload size of a segment's start record. A write group is always longer. */
 const START_RECORD_BYTES = 4;
+/** The offset and size of the field `extra` in a log file's header. A segment stores its number there. */
+const EXTRA_AT = 16;
+const EXTRA_BYTES = 8;
 
 export interface Segment {
   readonly number: number;
@@ -99,6 +105,8 @@ function contiguousSegments(directory: string, from: number, found: readonly Fou
       const rest = found.slice(i);
       // A torn tail cannot explain a missing first segment when later ones exist.
       if (segment.number !== from && i === 0) throw error;
+      // A record with `synced` above 0 proves that all earlier segments were synced, so the damage is corruption, not a torn
+      // tail.
       if (rest.some(({ contents }) => contents !== undefined && contents.synced > 0)) throw error;
       return { segments, rest: rest.map(({ number }) => number) };
     }
@@ -142,7 +150,7 @@ function validateSegment({ number, path, contents }: FoundSegment, expected: str
   if (contents === undefined) throw corrupt(path, 0, 'invalid log file header');
   const headerNumber = segmentNumberOf(contents);
   if (headerNumber !== number)
-    throw corrupt(path, 16, `header identifies the file as segment ${headerNumber}, which does not match its name`);
+    throw corrupt(path, EXTRA_AT, `header identifies the file as segment ${headerNumber}, which does not match its name`);
   const previousBytes = previousSegmentBytes(contents);
   if (previousBytes === undefined) throw corrupt(path, contents.end, 'segment has no start record, but the WAL continues past it');
   if (previous !== undefined && previous.end !== previousBytes)
@@ -313,7 +321,7 @@ export async function createSegment({ env, directory }: WalOptions, sealed: Seal
   const spare = sealed.takeSpare();
   const path = `${directory}/${segmentName(number)}`;
   const sparePath = spare === undefined ? path : `${directory}/${segmentName(spare.number)}`;
-  const extra = new Uint8Array(8);
+  const extra = new Uint8Array(EXTRA_BYTES);
   writeUint32(extra, 0, number);
   const file = await env.fs.open(sparePath, 'write').catch((error: unknown) => {
     if (spare !== undefined) sealed.putBack(spare);
@@ -323,6 +331,7 @@ export async function createSegment({ env, directory }: WalOptions, sealed: Seal
     // Discard whatever an earlier attempt or a crash left in the file.
     if (spare === undefined && file.size() > 0) await file.truncate(0);
     const log = await LogWriter.create(env, file, WAL_KIND, extra, spare?.salt);
+    // The previous segment may not be synced yet, so this one's records must not vouch for it.
     log.isAhead = true;
     if (spare !== undefined) await env.fs.rename(sparePath, path);
     await syncDirectoryOrFail(env.fs, directory);

@@ -5,7 +5,7 @@
 // segment's *start record* holds the length of the previous segment, and its later records prove that the previous
 // segment was fully synced (see `LogWriter.isAhead`). Recovery therefore always detects a missing, truncated or corrupt
 // segment in the middle of the log. Every other record is one group of batches (write/batch.ts). The manifest names
-// the newest segment before that gets any write, so a missing last segment is detected too.
+// each new segment before it gets any write, so a missing last segment is detected too.
 //
 // The next segment is created, and its header and directory entry synced, while the memtable is still filling. Writers
 // would otherwise wait for those syncs at rotation, and they can take 200 ms while tables are being written.
@@ -77,7 +77,8 @@ export class Wal {
   private constructor(options: WalOptions, sealed: SealedSegments, number: number, log: LogWriter) {
     this.#options = options;
     this.#sealed = sealed;
-    this.#preallocateBytes = Math.min(MAX_PREALLOCATE_BYTES, options.memtableBytes >>> 2);
+    const quarterMemtableBytes = options.memtableBytes >>> 2;
+    this.#preallocateBytes = Math.min(MAX_PREALLOCATE_BYTES, quarterMemtableBytes);
     this.#deleteReserveBytes = Math.floor(this.#preallocateBytes * DELETE_RESERVE_FRACTION);
     this.#number = number;
     this.#log = log;
@@ -154,6 +155,7 @@ export class Wal {
     this.#log = next;
     this.#next = undefined;
     this.#preparing = undefined;
+    // In `sync` mode or on a full disk, the new segment is preallocated now. On a full disk, the sealed one first frees its space.
     if (!this.isFull && isSynced) this.#reserveForDeletes();
     if (this.isFull) {
       await previous.cutRoom(0);
@@ -168,7 +170,10 @@ export class Wal {
     await this.#record(this.current);
   }
 
-  /** Returns false if the disk is full. The manifest then keeps its earlier record, which is still true. */
+  /**
+   * Records the end of the log in the manifest. Returns false if the disk is full. The manifest then keeps its earlier record,
+   * which is still true.
+   */
   #record({ number, byteLength }: LogEnd): Promise<boolean> {
     return this.#options.manifest.append({ logEnd: { number, byteLength } }).then(
       () => true,
@@ -176,6 +181,7 @@ export class Wal {
     );
   }
 
+  /** Creates the next segment, and names it in the manifest. */
   async #createNext(): Promise<LogWriter> {
     const number = this.#number + 1;
     const next = (this.#next = await createSegment(this.#options, this.#sealed, number));
@@ -183,7 +189,10 @@ export class Wal {
     return next;
   }
 
-  /** Also records the end in the manifest. Without that record, a WAL that later loses its tail would look complete. */
+  /**
+   * Syncs and closes the log, and records its end in the manifest. Without that record, a WAL that later loses its tail would
+   * look complete.
+   */
   async close(): Promise<void> {
     const { env, directory } = this.#options;
     const end = this.current;
@@ -201,7 +210,8 @@ export class Wal {
     }
     await this.#log.close(this.isFull ? this.#deleteReserveBytes : 0);
     await this.#sealed.removeSpare();
-    // Until then, the manifest requires the unused next segment. If that is not deleted here, the next open does so.
+    // The manifest requires the unused next segment until this end is recorded, so only then may that segment be deleted. If it
+    // is not deleted here, the next open does so.
     const isRecorded = await this.#record(end);
     if (isRecorded && this.#next !== undefined) await env.fs.removeFile(`${directory}/${segmentName(end.number + 1)}`).catch(() => {});
   }

@@ -22,7 +22,7 @@ export class MemtableCursor implements Cursor {
   valueStart = 0;
   valueEnd = 0;
   readonly #memtable: MemtableView;
-  /** Entries with this ref or a higher one are invisible. */
+  /** Entries with this ref or a higher one are invisible. A ref is an entry's position in the arena, and grows with each write. */
   readonly #limit: number;
   readonly #position: TreePosition = { leaf: 0, slot: 0 };
   #ref = 0;
@@ -74,13 +74,17 @@ export class MemtableCursor implements Cursor {
     while (memtable.refAt(this.#position) !== this.#ref) memtable.step(this.#position);
   }
 
+  /**
+   * Moves forward to the next visible entry. Every `MAX_LINEAR_SKIPS` entries it checks whether it is still among the versions of
+   * the same key, and if so skips the rest of the invisible ones with a search.
+   */
   #skipForward(): void {
     const memtable = this.#memtable;
-    let before = -1;
+    let lastChecked = -1;
     for (let skipped = 1; this.#isOnInvisible(); skipped++) {
       if (skipped % MAX_LINEAR_SKIPS === 0) {
-        if (before >= 0 && this.#isOlderOfKey(before)) this.#skipInvisibleVersions();
-        before = memtable.refAt(this.#position);
+        if (lastChecked >= 0 && this.#isOlderOfKey(lastChecked)) this.#skipInvisibleVersions();
+        lastChecked = memtable.refAt(this.#position);
       }
       memtable.step(this.#position);
     }
@@ -102,6 +106,7 @@ export class MemtableCursor implements Cursor {
   }
 
   #isOnInvisible(): boolean {
+    // Leaf 0 is the position past the end.
     return this.#position.leaf !== 0 && this.#memtable.refAt(this.#position) >= this.#limit;
   }
 

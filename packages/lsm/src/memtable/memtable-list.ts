@@ -34,9 +34,9 @@ interface Spare {
 }
 
 /**
- * Buffers that were never filled beyond this size are lightly used, and even an idle engine keeps a set of them. Under a
- * trickle of writes it flushes early and often, and the buffers that it discarded would pile up as garbage. Those
- * flushes begin at the same size whatever the memtable's limit is, so this size does not depend on the limit either.
+ * Buffers that were never filled beyond this size are *lightly used*, and even an idle engine keeps one such set. Under a trickle
+ * of writes, idle-reclaimer.ts flushes the memtable early and often, and discarded buffers would pile up as garbage. The size at
+ * which it flushes does not depend on the memtable's limit, so neither does this one.
  */
 const LIGHT_BYTES = 8 << 20;
 /** A negligible amount by which recycled buffers may exceed their size limit. */
@@ -168,6 +168,7 @@ export class Memtables {
     return memtable;
   }
 
+  /** Keeps unused buffers as a spare if they are worth keeping, and otherwise leaves them to the garbage collector. */
   #recycle(memory: MemtableMemory, usedBytes: number): void {
     if (memory.arena.byteLength < this.#memtableBytes) return;
     if (this.#isIdle && (this.#spares.length > 0 || usedBytes > LIGHT_BYTES)) return;

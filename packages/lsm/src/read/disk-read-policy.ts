@@ -45,8 +45,9 @@ const ITERATION_BUDGET_MS = 5;
  */
 const SLOW_DISK_READS = 32;
 const LONG_READ_MS = 0.5;
-/** Four reads of this duration are enough. */
+/** A disk is also slow after `SLOW_DISK_VERY_LONG_READS` reads in a row of this duration. */
 const VERY_LONG_READ_MS = 50;
+const SLOW_DISK_VERY_LONG_READS = 4;
 /** The disk counts as slow for at least this long after the last of those reads. */
 const SLOW_DISK_MS = 10_000;
 
@@ -122,11 +123,11 @@ export class DiskReadPolicy {
     if (this.#isReading) this.#returnedMs = this.#clock.monotonicMs();
   }
 
-  /** Returns the time that reads have taken in this iteration. */
+  /** Returns the time that reads have taken in this iteration of the event loop. The first read of an iteration starts the count. */
   #enterIteration(): number {
     this.#isBlocking = false;
     if (this.#blockedMs !== undefined) return this.#blockedMs;
-    // The count is that of the whole process, so an older one would blame this read for a compaction's.
+    // The OS counts the disk reads of the whole process. With an older count, a compaction's reads would be blamed on this one.
     this.#lastDiskReads = this.#diskReads() ?? 0;
     this.#timers.defer(() => {
       this.#blockedMs = undefined;
@@ -135,7 +136,10 @@ export class DiskReadPolicy {
     return (this.#blockedMs = 0);
   }
 
-  /** `bytes` is the size of what was read, after decompression. It may be omitted for an ordinary block. */
+  /**
+   * Ends a synchronous read, and judges from its duration whether it went to the disk. `bytes` is the size of what was read,
+   * after decompression. It may be omitted for an ordinary block.
+   */
   end(bytes = 0): void {
     const nowMs = this.#clock.monotonicMs();
     this.#isReading = false;
@@ -147,12 +151,14 @@ export class DiskReadPolicy {
       return;
     }
     this.#longReadsInARow = extendRun(this.#longReadsInARow, waitedMs);
+    // A slow read that the OS has not counted was probably descheduled. It is ignored unless many such reads come in a row.
     const wasCounted = this.#wasCountedAsDiskRead();
     if (wasCounted) this.#longDiskReadsInARow = extendRun(this.#longDiskReadsInARow, waitedMs);
     else {
       this.#unexplainedSlowReads = waitedMs < UNEXPLAINED_SLOW_READ_MS ? 0 : this.#unexplainedSlowReads + 1;
       if (this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
     }
+    // The read went to the disk, so the next ones go to the thread pool. After a run of long reads, the disk also counts as slow.
     this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
     this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
     if (Math.max(this.#longReadsInARow, wasCounted ? this.#longDiskReadsInARow : 0) < SLOW_DISK_READS) return;
@@ -189,5 +195,5 @@ export class DiskReadPolicy {
 /** Returns the length of a run of long reads after one more read, which ends the run unless it is long. */
 function extendRun(length: number, waitedMs: number): number {
   if (waitedMs < LONG_READ_MS) return 0;
-  return length + (waitedMs < VERY_LONG_READ_MS ? 1 : SLOW_DISK_READS / 4);
+  return length + (waitedMs < VERY_LONG_READ_MS ? 1 : SLOW_DISK_READS / SLOW_DISK_VERY_LONG_READS);
 }

@@ -4,6 +4,9 @@
 //
 // A `patient` iterator is non-blocking: when a block would need a disk read, the step is aborted and later resumes with
 // a seek (non-blocking-source.ts).
+//
+// The cursor moves on while the caller still uses an entry, so the iterator *saves* it: it copies the key, and holds the block
+// that contains the value. A large value is stored as a *handle* into a value file, which is read once the key is found.
 import { EMPTY, Slab, compareRanges, copyOut, copyRange, ensureCapacity, equalRanges, is, isYieldForced } from '@distrokv/base';
 import { checkInput } from '../api/checks.ts';
 import type { Entry, KeyIterator } from '../engine.ts';
@@ -280,6 +283,7 @@ export class RangeIterator implements KeyIterator {
     // A reverse seek positions the cursor before its argument, so pass the successor of the target.
     const target = reverse ? keyAfter(id, key) : internalKey(id, key);
     const bound = reverse ? end : start;
+    // A target that lies before the range, in the direction of iteration, is replaced with the bound at which the range begins.
     const isWithin = compareRanges(target, 0, target.length, bound, 0, bound.length) < 0 === reverse;
     this.#seekTarget = isWithin ? target : bound;
     this.#isTargetPastKey = false;
@@ -301,6 +305,13 @@ export class RangeIterator implements KeyIterator {
     if (this.#state === 'closed') throw new LsmError('closed', 'the iterator is closed');
   }
 
+  /**
+   * Moves forward to the next visible key. The result is that of `#step`.
+   *
+   * An entry is either too new for `at`, the newest remaining version of a new key, or an older version of the saved key. Only
+   * the second kind is saved, and it is returned unless it is deleted. `skipsLeft` bounds the work of the step. The other two
+   * counters limit how many newer and older versions are stepped over one by one before a seek takes over.
+   */
   #forward(): boolean | undefined {
     const entries = this.#entries;
     const { end, at } = this.#range;

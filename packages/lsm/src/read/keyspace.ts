@@ -196,6 +196,7 @@ export class EngineKeyspace extends KeyspaceState implements Keyspace {
     return lookup;
   }
 
+  /** Validates the version that a read asks for, and returns the one to read at. */
   #checkedAt(at: number | undefined): number {
     if (at === undefined) return NEWEST;
     if (this.versions === 'latest')
@@ -206,6 +207,7 @@ export class EngineKeyspace extends KeyspaceState implements Keyspace {
         'compacted',
         `version ${at} of keyspace ${this.name} has been compacted; the oldest readable version is ${this.retention}`,
       );
+    // A read at or above the last written version sees the newest entries. Only reads at `NEWEST` fill the row cache.
     return at < this.lastWritten ? at : NEWEST;
   }
 }

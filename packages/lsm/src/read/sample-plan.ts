@@ -21,7 +21,9 @@ import type { Table } from '../table/table.ts';
 import type { Run } from '../tree/sorted-run.ts';
 import type { NonBlockingSource, ReadSteps } from './non-blocking-source.ts';
 
+/** The number of memtable entries that stand in for one block. */
 const ENTRIES_PER_GROUP = 64;
+// Planning yields after this many groups or tables.
 const GROUPS_PER_STEP = 16;
 const TABLES_PER_STEP = 16;
 /** A block with more bytes or entries than this counts as several, so that the budget bounds the time and memory. */
@@ -31,10 +33,13 @@ interface StretchSize {
   /** The number of blocks, which may be an estimate. */
   readonly blocks: number;
   readonly entriesPerBlock: number;
-  /** The mean size of a block's keys and values, and the part of that which is handled when the block is read. */
+  /** The mean size of a block's keys and values. */
   readonly bytesPerBlock: number;
+  /** The part of that size which reading the block has to process. */
   readonly readBytesPerBlock: number;
+  /** The part of that size which is in value files. */
   readonly separatedBytesPerBlock: number;
+  /** Whether this is the first or the last block of its source within the range. */
   readonly isEdge: boolean;
 }
 
@@ -57,6 +62,7 @@ export type Stretch = TableStretch | MemtableStretch;
 
 type Bounds = Pick<KeyRange, 'start' | 'end'>;
 
+/** Divides a run's part of the range into stretches. Only the index pages at the two ends of the range are loaded. */
 export function* runStretches(run: Run, { start, end }: Bounds, source: NonBlockingSource): ReadSteps<TableStretch[]> {
   const overlap = run.overlapping({ smallestKey: start, largestKey: end });
   const stretches: TableStretch[] = [];
@@ -73,16 +79,18 @@ export function* runStretches(run: Run, { start, end }: Bounds, source: NonBlock
       const add = (first: number, until: number | undefined, blocks: number, isEdge: boolean): void => {
         if (blocks > 0) stretches.push({ table, page, first, end: until, blocks, ...size, isEdge });
       };
-      const [opens, closes] = [t === overlap.start && page === firstPage, t === overlap.end - 1 && page === lastPage];
-      if (!opens && !closes) {
+      const [isFirstPage, isLastPage] = [t === overlap.start && page === firstPage, t === overlap.end - 1 && page === lastPage];
+      // An inner page is one stretch. Its share of the table's blocks is estimated from its share of the index.
+      if (!isFirstPage && !isLastPage) {
         add(0, undefined, (properties.blocks * root.byteLength(page)) / indexBytes, false);
         continue;
       }
       const index = yield* source.retrying(() => source.index(table, page));
       let [first, until] = [childOf(index, start), childOf(index, end) + 1];
       index.release();
-      if (opens) add(first, ++first, 1, true);
-      const hasLast = closes && until > first;
+      // The edge blocks become stretches of their own, and `[first, until)` shrinks to the blocks between them.
+      if (isFirstPage) add(first, ++first, 1, true);
+      const hasLast = isLastPage && until > first;
       if (hasLast) until--;
       add(first, until, until - first, false);
       if (hasLast) add(until, until + 1, 1, true);
@@ -96,6 +104,7 @@ function childOf(index: TableIndex, key: Uint8Array): number {
   return index.find(key, key.length, NEWEST);
 }
 
+/** Divides a memtable's part of the range into groups of about `ENTRIES_PER_GROUP` entries. */
 export function* memtableStretches(cursor: MemtableCursor, { start, end }: Bounds): ReadSteps<MemtableStretch[]> {
   const stretches: MemtableStretch[] = [];
   const isInRange = (): boolean => cursor.valid && compareRanges(cursor.keyBytes, cursor.keyStart, cursor.keyEnd, end, 0, end.length) < 0;
@@ -130,8 +139,9 @@ const MEASURES = ['entriesPerBlock', 'bytesPerBlock', 'separatedBytesPerBlock'] 
 
 /** The blocks to read from a stretch. */
 export interface Choice {
-  /** Their positions as fractions of the stretch, and how many of them were to be expected. */
+  /** The positions of the chosen blocks, as fractions of the stretch. */
   readonly positions: readonly number[];
+  /** The expected number of chosen blocks, from which their weight is derived. */
   readonly expected: number;
 }
 
@@ -144,8 +154,9 @@ export class BlockChooser {
   /** The cost of reading every block, and the same with each block counted by its `#importance`. */
   readonly #cost: number;
   readonly #weightedCost: number;
-  /** The end of the stretches so far on the line, where each interval has length 1, and the next point. */
+  /** The length of the line that the stretches so far take up. Each interval has length 1. */
   #length = 0;
+  /** The next random point on the line. */
   #point: number;
 
   constructor(sources: readonly (readonly Stretch[])[], maxBlocks: number, random: Random) {
@@ -170,7 +181,7 @@ export class BlockChooser {
     return this.#cost <= this.#maxBlocks;
   }
 
-  /** Call it once for each stretch. */
+  /** Appends the stretch to the line, and returns the blocks on which random points fall. Call it once for each stretch. */
   choose(stretch: Stretch): Choice | 'all' {
     if (stretch.isEdge || this.choosesAll) return 'all';
     const probability = (this.#maxBlocks * this.#importance(stretch)) / this.#weightedCost;
@@ -182,6 +193,7 @@ export class BlockChooser {
     return { positions, expected };
   }
 
+  /** The sum of one block's shares of all entries, all bytes and all separated bytes. Its probability is proportional to this. */
   #importance(stretch: Stretch): number {
     return MEASURES.reduce((total, measure, i) => total + stretch[measure] / (this.#totals[i] as number), 0);
   }

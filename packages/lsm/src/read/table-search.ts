@@ -24,6 +24,7 @@ export class TableSearch implements LookupKey {
   #step: Step = 'end';
   /** The table that is being probed. */
   table: Table | undefined;
+  // The key's position in that table: its Bloom filter line, the number of its index page, that page, and its block in the page.
   #line = 0;
   #page = 0;
   #index: TableIndex | undefined;

@@ -66,6 +66,7 @@ export function* sampleSteps(request: SampleRequest, snapshot: EngineSnapshot, p
       return choice !== 'all' && choice.positions.length === 0 ? [] : [{ source, stretch, choice }];
     }),
   );
+  // Readers take their jobs from the end.
   jobs.reverse();
   const hasEntries = sources.map(({ length }) => length > 0);
   const readers: ReadSteps<void>[] = [];
@@ -78,6 +79,7 @@ export function* sampleSteps(request: SampleRequest, snapshot: EngineSnapshot, p
         const step = reader.next();
         if (step.done === true) readers.splice(i, 1);
         else if (step.value === undefined) yield;
+        // The first `waits.length` readers are waiting now, so `i` moves on to the next one.
         else i = waits.push(step.value);
       }
       if (waits.length > 0) yield Promise.all(waits).then(() => {});
@@ -88,6 +90,7 @@ export function* sampleSteps(request: SampleRequest, snapshot: EngineSnapshot, p
   return chooser.choosesAll;
 }
 
+/** Reads the chosen blocks of one job after another, and passes their entries to the request's `visit`, except for garbage. */
 class BlockReader {
   readonly #request: SampleRequest;
   readonly #snapshot: EngineSnapshot;
@@ -104,8 +107,9 @@ class BlockReader {
   /** Views of `#memory` with and without the keyspace's id. They are reused for keys of the same length. */
   #keyBuffer: Uint8Array = EMPTY;
   #userKey: Uint8Array = EMPTY;
-  /** Whether an earlier entry of that key has a version ≤ `at`, and whether one has a version ≤ `from`. */
+  /** Whether a preceding entry of that key has a version ≤ `at`. If so, the following ones are not the current value. */
   #hasCurrent = false;
+  /** Whether one has a version ≤ `from`. It is the oldest that can be read, so the following ones are garbage. */
   #hasOldest = false;
 
   constructor(request: SampleRequest, snapshot: EngineSnapshot, blocks: NonBlockingSource) {
@@ -212,7 +216,10 @@ class BlockReader {
     });
   }
 
-  /** Looks up the entries that precede this one for its key. If a read is aborted, it can be called again. */
+  /**
+   * Starts a new key. It looks for the key's newer entries in the probed sources, and sets `#hasCurrent` and `#hasOldest` from
+   * them. If a read is aborted, it can be called again.
+   */
   #enterKey({ keyBytes, keyStart, keyEnd, version }: Entry): void {
     const { range, from } = this.#request;
     // Only the first key of a block can have earlier entries in its own source.
@@ -230,6 +237,7 @@ class BlockReader {
     let [hasCurrent, hasOldest, isRepeated] = [false, false, false];
     for (let i = 0; i < sources && !hasOldest; i++) {
       const probe = this.#probes[i] as Probe;
+      // An entry precedes this one if its version is higher or, in a newer source, the same.
       const lowest = i < newerSources ? version : version + 1;
       if (probe.find(key, range.at) < lowest) continue;
       hasCurrent = true;

@@ -18,7 +18,10 @@ import type { RowCache } from './row-cache.ts';
 import type { Table } from '../table/table.ts';
 import type { Version } from '../tree/version.ts';
 
-/** A block is promoted once this many keys per restart point, a quarter of its keys, were cached individually. */
+/**
+ * A block has one restart point for every 16 entries. It is promoted once this many keys per restart point, a quarter of its
+ * keys, were cached individually.
+ */
 const ROWS_PER_RESTART = 4;
 /**
  * While rows are short-lived, a block must first serve this many gets per restart point, nearly one per key. By then

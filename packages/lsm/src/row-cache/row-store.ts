@@ -82,6 +82,7 @@ export class RowStore {
   #borrowedBytes = 0;
   /** The page of the last row that was found. */
   #located: RowPage | undefined;
+  /** The buffer of that page. The offset that `find` returns points into it. */
   bytes: Uint8Array = new Uint8Array(0);
 
   /**
@@ -170,7 +171,10 @@ export class RowStore {
     page.end = 0;
   }
 
-  /** Returns an empty page, or undefined if no memory is available. */
+  /**
+   * Returns an empty page, or undefined if no memory is available. In order of preference, it is a page of a failed trial, a new
+   * one in borrowed memory, now and then a borrowed one without recent hits, a new one in the block cache, or any borrowed one.
+   */
   #nextPage(): RowPage | undefined {
     if (this.#filledBytes >= this.#trialBytes) this.#endTrial();
     const shouldSweep = ++this.#pageRequests % PAGES_PER_REUSE === 0;
@@ -189,6 +193,7 @@ export class RowStore {
   /** Ends the trial and starts the next, which reuses this trial's pages if the hit rate was too low. */
   #endTrial(): void {
     const hasPassed = this.#hits * MAX_LOOKUPS_PER_HIT >= this.#lookups;
+    // The store counts as full if it has evicted more than one page for every two that the trial filled.
     this.#isFull = this.#evictions * 2 > this.#trialPages.length;
     this.#reusablePages = hasPassed ? [] : this.#trialPages;
     this.#trialPages = [];

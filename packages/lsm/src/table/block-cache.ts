@@ -303,6 +303,10 @@ export class BlockCache {
     return this.growth === undefined ? this.#maxBytes : this.growth.capacityBytes;
   }
 
+  /**
+   * Applies the admission policy. A block that is not large is admitted if it fits, or if unused row cache pages can make room
+   * for it. Any other block is admitted only if the doorkeeper remembers its previous miss.
+   */
   #shouldAdmit(bytes: number, blockHash: number): boolean {
     const dataBytes = this.#data.byteLength + bytes + OVERHEAD_BYTES;
     const fitsCapacity = dataBytes + this.#metadata.byteLength <= this.#capacity;
@@ -310,6 +314,7 @@ export class BlockCache {
     if (bytes < LARGE_BYTES && ((fitsCapacity && fitsDataCapacity) || this.#rowPages > this.rowPagesInUse)) return true;
     const doorkeeper = this.#doorkeeper;
     const index = blockHash & (doorkeeper.length - 1);
+    // A tag of 0 marks an empty slot.
     const tag = blockHash >>> 16 || 1;
     const isSecondMiss = doorkeeper[index] === tag;
     doorkeeper[index] = isSecondMiss ? 0 : tag;
@@ -337,6 +342,7 @@ export class BlockCache {
     this.#evict();
   }
 
+  /** Evicts entries until both limits are met: the one for data, and the one for data and metadata together. */
   #evict(): void {
     const capacity = this.#capacity;
     const dataCapacity = this.#dataCapacity;
@@ -361,6 +367,7 @@ export class BlockCache {
   #remove(entry: CacheEntry): void {
     const queue = entry.queue as EvictionQueue;
     const { parent } = entry;
+    // Metadata has a slot and a data block has a parent. An entry with neither is a row cache page.
     if (entry.slots !== undefined) entry.slots[entry.slot] = undefined;
     else if (parent === undefined) this.#rowPages--;
     entry.slots = undefined;

@@ -63,6 +63,7 @@ export class BlockCursor implements EntryFields {
     const bytes = block.bytes;
     const end = block.restartsAt;
     let at = end;
+    // `matched` is the length of the prefix that the previous key shares with the target, and `length` is that key's length.
     let matched = 0;
     let length = 0;
     if (!block.hasAbbrevs && block.isSearched) this.#buildAbbrevs(block);
@@ -85,6 +86,7 @@ export class BlockCursor implements EntryFields {
       let valueAndKind = bytes[keyAt++] as number;
       if (valueAndKind >= 0x80) valueAndKind = (valueAndKind & 0x7f) | ((bytes[keyAt++] as number) << 7);
       let next = keyAt + unshared + (valueAndKind >>> 1);
+      // The full decoder takes over for longer varints, and for implausible lengths, which it reports as corruption.
       if ((shared | unshared) >= 0x80 || valueAndKind >= 0x4000 || shared > length || next > end || (shared | unshared) === 0) {
         this.#readHeader(block, at, length);
         shared = this.#shared;
@@ -291,6 +293,7 @@ export class BlockCursor implements EntryFields {
     const bytes = block.bytes;
     let at = entryAt;
     let shared = bytes[at++] as number;
+    // The tests are negated so that `undefined`, from a read past the end of the buffer, takes the slow path too.
     if (!(shared < 0x80)) {
       shared = this.#longVarint(block, at, shared);
       at = this.#varintEnd;

@@ -153,6 +153,7 @@ export class Block extends CacheEntry {
     for (let i = 0; i < chunks; i++) if (abbrevs[i] !== prefixChunk(key, i, prefix)) return -1;
     const abbrev = this.#abbreviate(key, keyEnd);
     const low = abbrevLowerBound(abbrevs, chunks, end, abbrev);
+    // If the entry this far ahead still has the same abbreviation, too many entries tie.
     const many = low + MAX_EQUAL_ABBREVS;
     return many < end && (abbrevs[many] as number) < abbrev + OFFSETS ? -1 : low - chunks;
   }
@@ -170,6 +171,7 @@ export class Block extends CacheEntry {
   /** Abbreviates a key that has the block's common prefix, and packs it with offset 0. */
   #abbreviate(key: Uint8Array, keyEnd: number): number {
     const at = this.#prefix;
+    // `abbreviateKey` pads a short key with zeros to six bytes, and the division drops the last two.
     if (at + ABBREV_BYTES > keyEnd) return Math.floor(abbreviateKey(key, at, keyEnd) / 2 ** 16) * OFFSETS;
     const low = ((key[at + 1] as number) << 16) | ((key[at + 2] as number) << 8) | (key[at + 3] as number);
     return ((key[at] as number) * 2 ** 24 + low) * OFFSETS;

@@ -118,6 +118,7 @@ export class BufferPool {
       for (const { buffer } of free) freePerSlab.set(buffer, (freePerSlab.get(buffer) ?? 0) + 1);
       const discarded = new Set<ArrayBufferLike>();
       for (const [buffer, count] of freePerSlab) {
+        // Part of this slab is still in use, or has not been handed out yet.
         if (count < Math.floor(buffer.byteLength / size)) continue;
         if (kept + buffer.byteLength <= this.#maxFreeBytes) kept += buffer.byteLength;
         else discarded.add(buffer);
@@ -152,6 +153,7 @@ export class BufferPool {
   }
 }
 
+/** Rounds a length up to its size class. Above `SMALL_BYTES`, the step is 1/16 of the largest power of two below the length. */
 function sizeClassOf(length: number): number {
   const step = length <= SMALL_BYTES ? STEP_BYTES : 1 << (27 - Math.clz32(length - 1));
   return Math.ceil(length / step) * step;

@@ -56,6 +56,8 @@ export function lz4Compress(input: Uint8Array, output: Uint8Array = new Uint8Arr
     hashTable.fill(0);
     base = 1;
   }
+  // The search is greedy. At each position `at`, the hash table proposes an earlier position `from` with the same four bytes. A
+  // match is extended in both directions, and written with the pending literals, which start at `literals`.
   const words = new DataView(input.buffer, input.byteOffset, length);
   let at = 0;
   let literals = 0;

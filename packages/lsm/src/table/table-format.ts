@@ -23,7 +23,7 @@ import type { TableSummary } from '../engine.ts';
 import { LsmError, corrupt } from '../errors.ts';
 import { ValueRefs } from './value-refs.ts';
 
-/** A table has the second format only if it refers to value files, so releases that lack them can read all others. */
+/** A table has `VALUE_REFS_FORMAT` only if it refers to value files, so releases without value files can read all other tables. */
 const PLAIN_FORMAT = 3;
 const VALUE_REFS_FORMAT = 4;
 const FORMATS: readonly number[] = [PLAIN_FORMAT, VALUE_REFS_FORMAT];
@@ -80,6 +80,7 @@ export interface Footer {
   readonly propertiesBytes: number;
 }
 
+// Offsets within the footer, whose layout is: section lengths | checksum | format number | magic.
 const CHECKSUM_AT = 24;
 const FORMAT_AT = 28;
 
@@ -150,7 +151,10 @@ export interface KeyspaceUsage {
   readonly garbageBytes: number;
   /** The watermark that the keyspace must reach before all of that garbage can be dropped. */
   readonly garbageVersion: number;
-  /** The watermark at which the first of it can be dropped. A table without value files records only the above. */
+  /**
+   * The watermark at which the first of that garbage can be dropped. A table without value files does not store it, and reports
+   * `garbageVersion` instead.
+   */
   readonly firstGarbageVersion: number;
 }
 
@@ -229,6 +233,7 @@ export function decodeProperties(payload: Uint8Array, path: string, offset: numb
   const largestLength = reader.varint();
   const smallestKey = reader.take(smallestLength).slice();
   const largestKey = reader.take(largestLength).slice();
+  // Only a table that refers to value files has further fields.
   const hasValueRefs = !reader.done;
   const separatedBytes = hasValueRefs ? reader.varint() : 0;
   const shares = usages.map((usage) => ({ ...usage, firstGarbageVersion: hasValueRefs ? reader.varint() : usage.garbageVersion }));

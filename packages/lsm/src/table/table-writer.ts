@@ -73,6 +73,7 @@ export class TableWriter {
   #keyBytes = 0;
   #valueBytes = 0;
   #smallestKey: Uint8Array = new Uint8Array(0);
+  /** The statistics of each keyspace that has entries so far. */
   readonly #shares: MutableUsage[] = [];
 
   /** Without `values`, all values stay in the table. */
@@ -199,6 +200,8 @@ export class TableWriter {
     usage.bytes += bytes;
     if (version > usage.lastVersion) usage.lastVersion = version;
     if (isNewKey && !tombstone) return;
+    // The entry is garbage. A key's newest tombstone can be dropped at its own version, and a shadowed entry at that of the newer
+    // one.
     const droppableAt = isNewKey ? version : newer;
     usage.firstGarbageVersion = usage.garbageBytes === 0 ? droppableAt : Math.min(usage.firstGarbageVersion, droppableAt);
     usage.garbageVersion = Math.max(usage.garbageVersion, droppableAt);

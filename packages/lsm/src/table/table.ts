@@ -26,7 +26,10 @@ import { TableReader } from './table-reader.ts';
  * tables.
  */
 const TABLE_BYTES = 1536;
+/** The memory that one element of `#indexSlots` or `#filterSlots` takes. */
 const SLOT_BYTES = 8;
+/** Shifting a line's number by this many bits divides it by `FILTER_PAGE_LINES`. */
+const FILTER_PAGE_SHIFT = 6;
 /** A table's index and filter are prefetched in one read if together they are at most this large. */
 const MAX_PREFETCH_BYTES = 512 << 10;
 
@@ -77,7 +80,7 @@ export class Table extends TableReader {
 
   /** Returns the filter page that contains `line`, if it is cached. */
   cachedFilter(line: number): FilterPage | undefined {
-    return markUsed(this.#filterSlots[line >>> 6]);
+    return markUsed(this.#filterSlots[line >>> FILTER_PAGE_SHIFT]);
   }
 
   /** Returns false only if a cached filter page rules out this hash. Never reads from disk. */

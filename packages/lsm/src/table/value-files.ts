@@ -109,6 +109,7 @@ export class ValueFiles {
   }
 
   #addLiveBytes(tracked: Tracked, bytes: number): void {
+    // This is 1 if the file gains its first live bytes, −1 if it loses its last, and otherwise 0.
     const change = Math.sign(tracked.liveBytes + bytes) - Math.sign(tracked.liveBytes);
     tracked.liveBytes += bytes;
     this.liveBytes += bytes;

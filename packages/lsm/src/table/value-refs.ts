@@ -14,7 +14,10 @@ export interface ValueRef {
 export class ValueRefs {
   static readonly NONE: ValueRefs = new ValueRefs(EMPTY);
 
-  /** For each file in ascending order, three varints: the increase in number, size × 2 + flag, and referenced bytes. */
+  /**
+   * For each file in ascending order, three varints: its number minus that of the previous file, its size × 2 plus 1 if
+   * `isCompressible`, and `referencedBytes`.
+   */
   readonly encoded: Uint8Array;
 
   /** `refs` is keyed by file number. */
@@ -37,6 +40,7 @@ export class ValueRefs {
     const reader = new VarintReader(encoded);
     while (!reader.done) {
       const [step, sizeAndFlag, referencedBytes] = [reader.varint(), reader.varint(), reader.varint()];
+      // File numbers must ascend, and a table refers to at least one byte of each file and at most to all of it.
       if (!reader.ok || step === 0 || referencedBytes === 0 || referencedBytes * 2 > sizeAndFlag) return undefined;
     }
     return new ValueRefs(encoded.slice());

@@ -146,6 +146,8 @@ export class ValueWriter {
   #append(contents: Uint8Array, codec: number, prefix: Uint8Array, prefixStart: number): StoredValue {
     const { valueCodec, defersCompression = false } = this.#options as ValueWriterOptions;
     const current = (this.#current ??= this.#startFile());
+    // An uncompressed value is compressed now. While compression is deferred, the values are counted and only the samples are
+    // compressed.
     if (codec === CODEC_NONE && (!defersCompression || current.candidates++ % SAMPLE_INTERVAL === 0)) {
       if (defersCompression) current.sampledBytes += contents.length;
       ({ bytes: contents, codec } = compress(valueCodec, contents));

@@ -17,6 +17,9 @@ import { WAL_KIND, previousSegmentBytes, segmentNumberOf } from '../log/wal-segm
 import { ValueHandle } from '../table/value-format.ts';
 import { readRecords } from './verify-value-file.ts';
 
+/** The offset of the format number in a log file's header. */
+const LOG_FORMAT_AT = 8;
+
 /** One item of a file, as yielded by {@link dumpFile}. */
 export interface DumpedPiece {
   /** The item's byte offset in the file. For an entry, this is the offset of its block or record. */
@@ -60,7 +63,7 @@ async function* dumpManifest(env: Env, path: string): AsyncGenerator<DumpedPiece
   const bytes = await env.fs.readFile(path, MAX_LOG_BYTES);
   const contents = readLog(bytes, MANIFEST_KIND, path);
   if (contents === undefined) throw corrupt(path, 0, 'invalid log file header');
-  yield { offset: 0, what: 'header', fields: { kind: 'manifest', format: readUint32(bytes, 8), salt: contents.salt } };
+  yield { offset: 0, what: 'header', fields: { kind: 'manifest', format: readUint32(bytes, LOG_FORMAT_AT), salt: contents.salt } };
   for (const record of contents.records) {
     const edit = decodeEdit(record);
     if (edit === undefined) throw corrupt(path, record.byteOffset, 'invalid version edit');
@@ -86,16 +89,18 @@ async function* dumpSegment(env: Env, directory: string, path: string): AsyncGen
   if (manifest === undefined)
     throw new LsmError('invalid', `a WAL segment cannot be decoded without its manifest, and ${directory} has none`);
   const keyspaces = keyspaceStates(manifest.state);
+  // `applyGroup` would skip the entries of dropped keyspaces, and the dump shows those too.
   for (const keyspace of keyspaces) if (keyspace !== undefined) keyspace.isDropped = false;
   const bytes = await env.fs.readFile(path, MAX_LOG_BYTES);
   const contents = readLog(bytes, WAL_KIND, path);
   if (contents === undefined) return yield* trailingBytes(0, bytes);
   const number = segmentNumberOf(contents);
-  yield { offset: 0, what: 'header', fields: { kind: 'segment', format: readUint32(bytes, 8), salt: contents.salt, number } };
+  yield { offset: 0, what: 'header', fields: { kind: 'segment', format: readUint32(bytes, LOG_FORMAT_AT), salt: contents.salt, number } };
   const [first, ...groups] = contents.records;
   const before = previousSegmentBytes(contents);
   if (first !== undefined && before !== undefined) yield { offset: first.byteOffset, what: 'begin', fields: { bytesBefore: before } };
   for (const record of groups) {
+    // The record is decoded by applying it to a memtable of its own.
     const memtable = new Memtable(record.length);
     const sequence = applyGroup(record, 0, keyspaces, memtable);
     if (sequence === undefined) throw corrupt(path, record.byteOffset, 'malformed WAL record');
@@ -122,6 +127,7 @@ async function* dumpTable(env: Env, directory: string, path: string, number: num
       what: 'table',
       fields: { bytes: byteLength, ...properties, garbageBytes, ...(!valueRefs.isEmpty && { separatedBytes }) },
     };
+    // The cursor does not expose block boundaries, so its block source records the last block that it has read.
     let last = { offset: 0, bytes: 0 };
     const source: BlockSource = {
       index: (from, page) => from.readIndexSync(page),

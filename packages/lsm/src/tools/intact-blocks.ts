@@ -31,7 +31,7 @@ export class IntactBlocks {
   readonly lastVersions: Map<number, number> = new Map();
   /** The number of corrupt regions, each of which is one or more blocks. */
   corruptRegions = 0;
-  /** The keys around each run of corrupt regions. */
+  /** For each stretch of lost blocks, the intact keys before and after it. */
   readonly gaps: Gap[] = [];
   /** Set after a corrupt region, until the next intact block. */
   #openGap: Gap | undefined;
@@ -55,6 +55,7 @@ export class IntactBlocks {
   static async find(file: PooledFile, table: Table | undefined, afterChunk: () => Promise<void>): Promise<IntactBlocks> {
     const found = new IntactBlocks(file, afterChunk);
     let at = 0;
+    // Each readable index page locates its blocks. The bytes that no such page covers are scanned.
     for (let number = 0; table !== undefined && number < table.root.count; number++) {
       const page = await found.#tryRead(() => table.readIndex(number));
       if (page === undefined) continue;
@@ -72,6 +73,7 @@ export class IntactBlocks {
     // Without its footer, a table may have been cut off at the end of a block.
     if (table === undefined && !found.#hasReachedIndex) found.#openGap ??= found.#gapAfterLastKey();
     if (found.#openGap) found.gaps.push(found.#openGap);
+    // A gap at either end of the table is bounded by the table's own key range, if that is known.
     const { smallestKey, largestKey } = table?.properties ?? {};
     for (const [i, { first = smallestKey, last = largestKey }] of found.gaps.entries()) found.gaps[i] = { first, last };
     return found;
@@ -179,6 +181,7 @@ export class IntactBlocks {
     try {
       return await work();
     } catch (error) {
+      // `faultOf` rethrows an error that says nothing about the file.
       faultOf(error, this.#file.path);
       return undefined;
     }

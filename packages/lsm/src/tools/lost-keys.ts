@@ -14,6 +14,7 @@ export interface LostKey {
   readonly version: number;
 }
 
+/** `dropSuperseded` awaits `afterStep` once per this many entries. */
 const ENTRIES_PER_STEP = 4096;
 
 export class LostKeys {
@@ -40,6 +41,7 @@ export class LostKeys {
   list({ keyspaces, dropped }: ManifestState, rangeDeletes: readonly RangeTombstone[]): LostKey[] {
     return [...this.#versions.keys()].sort().flatMap((name) => {
       const [key, version] = [Buffer.from(name, 'latin1'), this.#versions.get(name) as number];
+      // An internal key is the keyspace's ID, in one byte, followed by the user key.
       const keyspace = keyspaces.get(key[0] as number);
       const hides = (range: RangeTombstone): boolean =>
         range.version > version && compareBytes(range.start, key) <= 0 && compareBytes(key, range.end) < 0;
@@ -49,6 +51,7 @@ export class LostKeys {
   }
 }
 
+/** Returns the entry's internal key as a string with one character per byte, which can key a Map and sorts like the bytes. */
 function nameOf({ keyBytes, keyStart, keyEnd }: Cursor): string {
   return Buffer.from(keyBytes.buffer, keyBytes.byteOffset + keyStart, keyEnd - keyStart).toString('latin1');
 }

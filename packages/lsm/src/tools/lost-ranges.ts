@@ -11,13 +11,16 @@ export interface LostRange {
   readonly last?: Uint8Array;
 }
 
-/** The internal keys on both sides of lost data. They are inclusive, because a key's versions can span blocks. */
+/**
+ * The internal keys on both sides of lost data. They are inclusive, because a key's versions can span blocks. A missing bound
+ * means that the gap is unbounded on that side.
+ */
 export interface Gap {
   readonly first?: Uint8Array | undefined;
   readonly last?: Uint8Array | undefined;
 }
 
-/** Splits the gaps by keyspace. */
+/** Splits the gaps by keyspace. An internal key is the keyspace's ID, in one byte, followed by the user key. */
 export function lostRangesOf(gaps: readonly Gap[], { keyspaces, dropped }: ManifestState): LostRange[] {
   const live = [...keyspaces.values()].filter(({ id }) => !dropped.has(id));
   return gaps.flatMap(({ first, last }) =>

@@ -39,6 +39,10 @@ import type { Gap } from './lost-ranges.ts';
 const MAX_OPEN_FILES = 64;
 /** The unit in which a disk fails: one bad byte makes the whole sector unreadable. */
 const SECTOR_BYTES = 4096;
+/** The offset in a log record's header at which the record stores its own position in the file. */
+const RECORD_POSITION_AT = 4;
+/** The size of the field `extra` in a log file's header, which holds a segment's number. */
+const EXTRA_BYTES = 8;
 
 export interface SalvagedManifest {
   readonly state: ManifestState;
@@ -47,6 +51,7 @@ export interface SalvagedManifest {
    * exist, except those that it records as compacted away.
    */
   readonly tables: readonly TableRecord[];
+  /** Whether the manifest is intact and describes the whole store. */
   readonly isComplete: boolean;
 }
 
@@ -157,7 +162,7 @@ async function salvageState(env: Env, path: string): Promise<{ state: ManifestSt
 function intactRecords(bytes: Uint8Array, { records, end, salt }: LogContents): readonly Uint8Array[] {
   const found = [...records];
   for (let at = end; at + RECORD_HEADER_BYTES <= bytes.length; at++) {
-    const record = readUint32(bytes, at + 4) === at ? recordAt(bytes, at, at, salt) : undefined;
+    const record = readUint32(bytes, at + RECORD_POSITION_AT) === at ? recordAt(bytes, at, at, salt) : undefined;
     if (record !== undefined) found.push(record);
   }
   return found;
@@ -184,6 +189,7 @@ export class SalvagedTables {
     this.#files = new FilePool(env.fs, MAX_OPEN_FILES);
   }
 
+  /** Finds the intact blocks of one table, and records what is lost. An empty gap stands for a loss that may affect any key. */
   async open(directory: string, number: number, byteLength: number): Promise<void> {
     const path = `${directory}/${tableName(number)}`;
     const file = await tryRead(path, () => this.#files.open(path));
@@ -302,6 +308,7 @@ class IntactBlockCursor extends BlockCursor implements Cursor {
         this.firstInBlock(Block.of(openBlock(bytes, path, offset), path, offset));
         return true;
       } catch (error) {
+        // `faultOf` rethrows an error that says nothing about the file.
         faultOf(error, path);
       }
     }
@@ -334,8 +341,10 @@ export async function salvageSegments(env: Env, directory: string, state: Manife
   const keyspaces = keyspaceStates(state);
   const memtable = new Memtable(1 << 20);
   const isFirstMissing = isComplete && state.hasLog && numbers[0] !== state.walFrom;
+  // `isBroken` is set from the first gap or corruption on. Later segments are then only counted as lost.
   let [sequence, lostBytes, isBroken] = [0, 0, isFirstMissing];
   let previousEnd: number | undefined;
+  // Where each segment ends. It is `Infinity` for a damaged one, whose lost bytes are already counted.
   const ends = new Map<number, number>();
   for (const [i, number] of numbers.entries()) {
     const path = `${directory}/${segmentName(number)}`;
@@ -382,7 +391,7 @@ async function readSegment(env: Env, path: string, number: number, isFirst: bool
   if (bytes === undefined) return undefined;
   const contents = await tryRead(path, async () => salvageLog(bytes, WAL_KIND, path));
   if (contents !== undefined || !isFirst) return contents;
-  const extra = new Uint8Array(8);
+  const extra = new Uint8Array(EXTRA_BYTES);
   writeUint32(extra, 0, number);
   return salvageHeaderless(bytes, WAL_KIND, extra);
 }

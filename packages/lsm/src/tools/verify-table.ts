@@ -2,8 +2,8 @@
 // index, filter and properties agree with the entries. It bypasses the block cache, so as not to evict what readers
 // use.
 //
-// A member's scrubber runs this half of the time, also when the process is otherwise idle. V8 returns its heap to the
-// operating system only while little is allocated, so checking a block's checksum needs no buffer and no promise.
+// A server's scrubber runs this check in the background, even when the process is otherwise idle. V8 returns its heap to the
+// operating system only while little is allocated, so checking a block's checksum allocates neither a buffer nor a promise.
 import { compareBytes, compareRanges, copyRange, ensureCapacity } from '@distrokv/base';
 import { BlockCursor } from '../table/block-cursor.ts';
 import type { Block } from '../table/block.ts';
@@ -33,6 +33,7 @@ export async function checkTable(table: Table, step: (bytes: number) => Promise<
   for (let number = 0; number < table.root.count; number++) {
     const page = await checker.page(number);
     for (let first = 0; page !== undefined && first < page.count;) {
+      // The blocks `[first, end)` are read together: as many as fit in one chunk, and at least one.
       let end = first + 1;
       while (end < page.count && page.offset(end) + page.byteLength(end) - page.offset(first) <= CHUNK_BYTES) end++;
       const start = page.offset(first);
@@ -62,6 +63,7 @@ interface IndexedBlock {
   readonly block: number;
 }
 
+/** Collects the faults of one table. It must be given the filter first, and then the index pages and their blocks in order. */
 class TableChecker {
   readonly #table: Table;
   readonly #checksumsOnly: boolean;

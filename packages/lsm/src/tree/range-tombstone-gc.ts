@@ -32,6 +32,7 @@ export interface RangeTombstoneChange {
   readonly removed: readonly Table[];
   /** The runs after the change. */
   readonly runs: readonly Run[];
+  /** The watermarks before and after the change. */
   readonly before: Watermarks;
   readonly after: Watermarks;
   readonly nextNumber: () => number;
@@ -53,21 +54,27 @@ export function rangeTombstoneEdit(change: RangeTombstoneChange): RangeTombstone
   const { kept, flushed, after, before, runs, nextNumber } = change;
   if (kept === undefined && (flushed === undefined || flushed.length === 0)) return NO_EDIT;
   const removed = new Set<FlushedRangeTombstone>();
+  // These tombstones get a new number. They include the newly flushed ones, which have none yet.
   const renumbered = new Set<RangeTombstone>(unknownToCompaction(change));
   if (flushed !== undefined) {
+    // A flush may raise watermarks. The tombstones of dropped keyspaces are removed, and those that become applicable are
+    // renumbered.
     for (const range of kept?.ranges ?? []) {
       if (after.get(range.start[0] as number) === KEEP_NOTHING) removed.add(range);
       else if (isApplicable(range, after) && !isApplicable(range, before)) renumbered.add(range);
     }
+    // The flushed tombstones are added. An applicable one replaces the older ones that it covers.
     for (const range of withoutRedundant(flushed, after)) {
       if (isApplicable(range, after)) for (const hidden of coveredBy(kept, range)) removed.add(hidden);
       renumbered.add(range);
     }
   }
+  // An applicable tombstone is no longer needed once the last table with a lower number has left its range.
   for (const range of overlappingRemoved(change)) {
     if (!renumbered.has(range) && isApplicable(range, after) && !tablesIn(runs, range).some((table) => table.number < range.number))
       removed.add(range);
   }
+  // In the manifest, renumbering is a removal and an addition.
   const rangesAdded: FlushedRangeTombstone[] = [];
   for (const range of renumbered) {
     const isKept = 'number' in range;

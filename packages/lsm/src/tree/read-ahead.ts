@@ -70,6 +70,10 @@ export class ReadAhead implements BlockSource, ValueSource {
     return table.readIndexSync(page);
   }
 
+  /**
+   * Decodes a block from the table's current chunk. If the block is not in it, a dedicated thread reads the next chunk, whereas
+   * the main thread reads only this block and leaves the next chunk to `fill`.
+   */
   block(table: Table, page: TableIndex, block: number): Block {
     const offset = page.offset(block);
     const length = page.byteLength(block);

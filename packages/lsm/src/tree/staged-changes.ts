@@ -1,13 +1,12 @@
 // Changes to the tree that reads already see but that are not in the manifest yet.
 //
-// A unit of the unlogged writer is atomic on disk, and may be larger than memory. Its first parts are flushed to tables
-// like any memtable, but from then on every change to the tree, LSM compactions included, is staged here instead of
-// being appended to the manifest. The flush that holds the end of the unit appends the sum of all staged changes as one
-// edit. After a crash before that edit, the manifest lists the tables from before the unit, and recovery removes the
+// A *unit*, the writes between two calls of `UnloggedWriter.commit`, is atomic on disk and may be larger than memory. Its first
+// parts are flushed to tables like any memtable, but from then on every change to the tree, LSM compactions included, is staged
+// here instead of being appended to the manifest. The flush that holds the end of the unit appends the sum of all staged changes
+// as one edit. After a crash before that edit, the manifest lists the tables from before the unit, and recovery removes the
 // others as orphans. The files have the same format either way.
 //
-// The cost is disk space: a table that the manifest lists stays on disk until that edit, even if a compaction has
-// replaced it.
+// The cost is disk space: a table that the manifest lists stays on disk until that edit, even if a compaction has replaced it.
 import { assert } from '@distrokv/base';
 import { ManifestState } from '../log/manifest.ts';
 import type { VersionEdit } from '../log/version-edit.ts';
@@ -33,6 +32,8 @@ export class StagedChanges {
   add(edit: VersionEdit, removed: readonly Table[]): void {
     assert(this.state.apply(edit), 'a staged edit fits the staged state');
     for (const table of removed) {
+      // A table that the manifest has never listed is not needed after a crash, so its file may be deleted without waiting for
+      // the edit.
       if (this.#manifest.tables.has(table.number)) this.#replaced.push(table);
       else table.obsolete = true;
     }

@@ -1,4 +1,5 @@
-// The slow phase of an ingestion (ingest.ts) whose entries come straight from the caller, so that they are written once.
+// Implements the copying for `Engine.ingestSorted`, which is the first phase of an ingestion (ingest.ts). The caller's sorted
+// entries go straight into tables of the store. No external file comes in between, so they are written only once.
 import { EMPTY, assert, compareRanges, copyRange, ensureCapacity } from '@distrokv/base';
 import type { VersionedEntry } from '../api/write.ts';
 import { type CursorEntry, NEWEST } from '../keys/cursor.ts';
@@ -6,7 +7,10 @@ import { type KeyspaceState, checkKey, checkValue, checkVersion } from '../keys/
 import { type RunWriterOptions, writeRun } from '../table/run-writer.ts';
 import type { CopiedTables } from './ingest.ts';
 
-/** Like `copyFiles`. Throws LsmError `invalid` for an entry that the keyspace cannot hold. */
+/**
+ * Writes the entries to tables, which are durable when the promise resolves but not in the manifest yet. Throws LsmError
+ * `invalid` for an entry that the keyspace cannot hold.
+ */
 export async function copyEntries(
   entries: Iterable<VersionedEntry>,
   keyspace: KeyspaceState,
@@ -23,6 +27,7 @@ export async function copyEntries(
 
 /** Gives each entry its internal key, and checks it. After the end, the fields keep the last entry. */
 class EntryCursor implements CursorEntry {
+  /** The current entry as `writeRun` reads it: this object, or undefined after the end. */
   top: CursorEntry | undefined;
   keyBytes: Uint8Array = new Uint8Array(64);
   readonly keyStart = 0;
