@@ -23,20 +23,28 @@ import { Account, Budget } from './budget.ts';
 import type { Sender } from './sender.ts';
 import { KEY_COST, WriteWindow, costOf } from './write-window.ts';
 
-/** One flow can use most of the memory, but it is paused before the smaller ones are. */
+/** A flow may hold this multiple of the free memory. It can thus use most of the memory, but is paused before smaller flows are. */
 const SHARE_FACTOR = 15;
 /** A flow may always hold this part of the memory. */
 const MIN_SHARE = 1 / 256;
 /** Connections are paused only after a write has arrived, so the total may exceed the capacity by this factor, or up to `maxQueuedBytes`. */
 const OVERDRAFT = 1.25;
-/** A pause ends when the flow is this far behind `MIN_BYTES_PER_MS`. A ping then waits about a second, behind the TCP buffers. */
+/**
+ * A paused flow must complete its writes at `MIN_BYTES_PER_MS`. The pause ends when the flow is this far behind that rate. A ping
+ * then waits about a second, behind the TCP buffers.
+ */
 const MAX_PAUSE_DEBT_MS = 400;
 const MIN_BYTES_PER_MS = 10_000;
 /** While writes wait, their timeouts, throttles and stalls are checked at this interval. */
 const CHECK_MS = 50;
+/** A flow has stalled if it has queued writes, and none of its writes in flight has completed for this long. */
 const STALL_MS = 1500;
 /** A write that may be throttled is refused after this part of its time, so that its client learns that it had no effect. */
 const DEADLINE_FRACTION = 0.8;
+/** A flow with writes in flight adds more only while all writes in flight fit in this part of the memory. The rest is for quiet flows. */
+const BUSY_FLOW_FRACTION = 1 / 2;
+/** The same limit for a flow without writes in flight. The rest is for lease renewals. */
+const QUIET_FLOW_FRACTION = 7 / 8;
 
 export type WriteCall = Partial<Pick<ServerCall, 'connection' | 'deadlineMs' | 'peer'>>;
 
@@ -54,7 +62,7 @@ export interface WriteQueuesOptions {
 export interface WaitingWrite {
   readonly logged: LogCommand;
   expiresMs: number;
-  /** Returns false if it has left already. */
+  /** Stops counting the write as waiting. Returns false if that has been done already. */
   readonly leave: () => boolean;
   readonly reject: (error: Error) => void;
 }
@@ -63,7 +71,7 @@ interface Flow {
   readonly sender: Sender;
   /** The writes that wait or are in flight. */
   readonly memory: Account;
-  /** It may still have writes that have been refused. */
+  /** The writes that wait for the window, oldest first. A write that has been rejected stays here until it reaches the front. */
   readonly queue: { readonly write: WaitingWrite; readonly cost: number; readonly propose: () => void }[];
   /** The writes in flight that were proposed since the last stall. */
   inFlight: { count: number; cost: number };
@@ -85,6 +93,7 @@ export class WriteQueues {
   readonly #window = new WriteWindow();
   readonly #flows = new Map<string, Flow>();
   readonly #waiting = new Set<WaitingWrite>();
+  /** Whether the latency of a write is being measured for the window. Only one is at a time. */
   #isTiming = false;
   /** Whether a flow without writes in flight waits for those of others. */
   #isFull = false;
@@ -101,8 +110,9 @@ export class WriteQueues {
   }
 
   /**
-   * Proposes a command, which may wrap a borrowed request, once its flow's window and throttle allow it. Its range deletes
-   * would remove `deletedKeys` now. If it has waited, `recount` gives their number after the writes ahead of it.
+   * Proposes a command, which may wrap a borrowed request, once its flow's window and throttle allow it. `deletedKeys` is the
+   * number of keys that its range deletes would remove now, which adds to its cost. If the command has to wait, `recount` is called
+   * for a new number when its turn comes.
    */
   submit(sender: Sender, logged: LogCommand, call: WriteCall, deletedKeys = 0, recount?: () => number): Promise<CommandResult> {
     const flow = this.#flowOf(sender);
@@ -114,7 +124,7 @@ export class WriteQueues {
     });
   }
 
-  /** Counts a write that waits, in a queue or at the gate, and rejects it if that takes too long. */
+  /** Counts a write that waits, in a queue or in `write-gate.ts`, and rejects it if that takes too long. */
   wait(sender: Sender, logged: LogCommand, call: WriteCall, reject: (error: Error) => void): WaitingWrite {
     const { capacityBytes, env, maxQueuedBytes = 0 } = this.#options;
     const { clock, timers } = env;
@@ -125,11 +135,13 @@ export class WriteQueues {
       return true;
     };
     this.#timer ??= timers.every(CHECK_MS, () => this.#check());
+    // Any write may use the overdraft. Only a connection that is not paused yet may go on up to `maxQueuedBytes`.
     const maxBytes = Math.max(OVERDRAFT * capacityBytes, flow.paused?.has(call.peer ?? '') === true ? 0 : maxQueuedBytes);
     if (this.#budget.usedBytes + logged.byteLength > maxBytes) throw this.#refusal();
     if (!this.#hasRoom(flow)) this.#pause(flow, call);
     const nowMs = clock.monotonicMs();
     const remainingMs = (sender.limit === undefined ? 1 : DEADLINE_FRACTION) * ((call.deadlineMs ?? Infinity) - nowMs);
+    // Timeouts are noticed only every `CHECK_MS`, so the write expires that much earlier than its deadline requires.
     const expiresMs = nowMs + Math.min(this.#options.timeoutMs, remainingMs - CHECK_MS);
     const leave = (): boolean => this.#waiting.delete(write) && count(-logged.byteLength);
     const write: WaitingWrite = { logged: logged.keep(), expiresMs, leave, reject };
@@ -192,20 +204,20 @@ export class WriteQueues {
 
   #mayPropose({ inFlight, sender }: Flow, { byteLength }: LogCommand, cost: number): boolean {
     if (sender.throttleMs > 0) return false;
-    // Half of the capacity stays free for quiet flows, and an eighth for lease renewals.
     const inFlightBytes = this.#budget.usedBytes - this.queuedBytes;
     const fraction = (inFlightBytes + byteLength) / this.#budget.capacityBytes;
     if (inFlight.count === 0) {
-      if (inFlightBytes === 0 || fraction <= 7 / 8) return true;
+      if (inFlightBytes === 0 || fraction <= QUIET_FLOW_FRACTION) return true;
       this.#isFull = true;
     }
-    if (fraction > 1 / 2) return false;
+    if (fraction > BUSY_FLOW_FRACTION) return false;
     return this.#window.admits(inFlight.cost + cost) && !isYieldForced('admission');
   }
 
   #propose(flow: Flow, logged: LogCommand, namedCost: number, deletedKeys: number): Promise<CommandResult> {
     const cost = namedCost + KEY_COST * deletedKeys;
-    const [{ inFlight, memory }, { byteLength }] = [flow, logged];
+    const { inFlight, memory } = flow;
+    const { byteLength } = logged;
     const result = this.#options.submit(logged);
     inFlight.count++;
     inFlight.cost += cost;
@@ -224,7 +236,7 @@ export class WriteQueues {
     return result;
   }
 
-  /** A write that fails may not have passed through the pipeline, so its latency is ignored. */
+  /** Reports the latency of a write to the window. A write that fails may not have passed through the pipeline, so it is ignored. */
   #time(result: Promise<CommandResult>): void {
     const { clock } = this.#options.env;
     const startedMs = clock.monotonicMs();
@@ -238,13 +250,16 @@ export class WriteQueues {
     }, end);
   }
 
+  /** Rejects the writes that have timed out, advances the pause and stall times of each flow, and proposes what fits now. */
   #check(): void {
     const nowMs = this.#options.env.clock.monotonicMs();
     for (const write of this.#waiting) if (write.expiresMs <= nowMs && write.leave()) write.reject(this.#refusal());
     for (const flow of this.#flows.values()) {
       if (flow.paused !== undefined) flow.pauseDebtMs += CHECK_MS;
       if (flow.queue.length === 0 || flow.inFlight.count === 0 || (flow.stalledMs += CHECK_MS) < STALL_MS) continue;
-      [flow.inFlight, flow.stalledMs] = [{ count: 0, cost: 0 }, 0];
+      // The flow has stalled. Its writes in flight keep updating the old counters, and so no longer count toward its window.
+      flow.inFlight = { count: 0, cost: 0 };
+      flow.stalledMs = 0;
       this.#window.cancelProbe();
     }
     this.#drainAll();

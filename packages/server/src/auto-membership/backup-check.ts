@@ -1,5 +1,8 @@
 // Consults the backup target before a cluster is created or recovered. It is the only witness of a cluster whose disks
 // are all gone, and of one that is still running where this process cannot reach it.
+//
+// The target holds timelines. A timeline is the backup of one history of a cluster, and a restored cluster begins a new one, which
+// supersedes the old. Its head is an object that the leader keeps updating.
 import type { Env } from '@distrokv/env';
 import { Archive, callTimeoutMs } from '../operations/backup/target/archive.ts';
 import { type RestorePlan, planRestore } from '../operations/backup/restore/restore-plan.ts';
@@ -30,6 +33,7 @@ export const isDamage = (error: unknown): boolean => error instanceof ServerErro
 export class BackupCheck {
   readonly archive: Archive;
   readonly #env: Env;
+  /** What `isIdle` last saw of the target, and since when that has not changed. */
   #head = { text: '', sinceMs: 0 };
 
   constructor(env: Env, { place, keys }: BackupSettings, signal: AbortSignal) {
@@ -58,11 +62,13 @@ export class BackupCheck {
     return chosen && this.#checked(chosen, desired);
   }
 
+  /** Rejects if the chosen timeline was followed by one that the target lacks, unless the members file names the chosen one. */
   async #checked(chosen: Timeline, { timeline }: DesiredMembership): Promise<Timeline> {
     if (timeline !== chosen.id) await checkIsLatest(this.archive, chosen.id, 'timeline:');
     return chosen;
   }
 
+  /** Picks one of the `current` timelines. The `timeline` setting narrows the choice, and then the names of the listed members do. */
   #choose(current: readonly Timeline[], all: readonly Timeline[], { members, timeline }: DesiredMembership): Timeline {
     const candidates = timeline === undefined ? current : continuationsOf(timeline, all).filter((each) => current.includes(each));
     // A timeline whose head cannot be read may belong to any cluster.
@@ -79,7 +85,8 @@ export class BackupCheck {
       if (!isDamage(error)) throw error;
       return undefined;
     });
-    const [text, nowMs] = [JSON.stringify([await timelineIds(this.archive), id, end, head]), this.#env.clock.monotonicMs()];
+    const text = JSON.stringify([await timelineIds(this.archive), id, end, head]);
+    const nowMs = this.#env.clock.monotonicMs();
     if (text !== this.#head.text) this.#head = { text, sinceMs: nowMs };
     return nowMs - this.#head.sinceMs >= IDLE_MS + (head?.idleMs ?? 0);
   }

@@ -22,7 +22,7 @@ export class Departure {
     this.#options = options;
   }
 
-  /** Call it after every survey in which `own` reported that it is stopping. */
+  /** Returns whether this member may exit now. Call it after every survey in which `own` reported that it is stopping. */
   async mayExit(configuration: Configuration, own: Report, survey: Survey): Promise<boolean> {
     const voters = [...configuration.voters, ...configuration.outgoing];
     if (!voters.some((id) => id === own.memberId) || hasLostQuorum(configuration, own, survey)) return true;
@@ -30,9 +30,11 @@ export class Departure {
     const running = reports.filter(({ isStopping }) => !isStopping);
     if (running.length > 0) {
       if (!this.#awaitsRestart) return mayStop(configuration, own, survey);
+      // A voter has restarted. This member may go if it is still listed, or if the running voters have a quorum without it.
       const willReturn = running.every(({ desired }) => isListed(desired, own.peerUrls));
       return willReturn || isQuorum(configuration, (id) => running.some(({ memberId }) => memberId === id));
     }
+    // All voters that respond are stopping. The first one on the list exits, and a list that omits a voter takes precedence.
     const addresses = voters.map((id) => configuration.addresses.get(id) ?? []);
     const shorter = reports.find(({ desired }) => addresses.some((urls) => !isListed(desired, urls)));
     const first = (shorter ?? own).desired.find((seat) => addresses.some((urls) => isListed([seat], urls)));

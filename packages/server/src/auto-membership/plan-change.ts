@@ -111,7 +111,7 @@ function* additions(view: ClusterView, desired: readonly Seat[]): Iterable<Step>
 function* removals(view: ClusterView, desired: readonly Seat[]): Iterable<Step> {
   const { configuration, own, survey, nameOf } = view;
   const { voters, addresses } = configuration;
-  // Members that are gone or going are removed first, and this member last.
+  // The order of removal is: silent members, stopping ones, the other followers, and the leader last.
   const rank = (id: MemberId): number => {
     const report = reportOf(id, own, survey);
     return report === undefined ? 0 : report.isStopping ? 1 : report.isLeader ? 3 : 2;

@@ -55,6 +55,7 @@ export class Reconciler {
     this.#settling = new Settling(options.env.clock);
   }
 
+  /** Returns this member's report for a survey. It also tells a `caller` whether the cluster has added or removed it. */
   report({ replica, store, log }: ManagedMember, caller?: Report): Report {
     const { configuration, lastIndex, leader, id } = replica.status;
     const report = {
@@ -95,6 +96,7 @@ export class Reconciler {
     const nameOf = (id: MemberId, urls = latest.addresses.get(id) ?? applied.configuration.addresses.get(id) ?? []): string =>
       store.members.find((each) => each.id === id)?.name ||
       (this.#host.desired.members.find(({ peerUrls }) => addressOf(peerUrls) === addressOf(urls))?.name ?? hexId(id));
+    // Besides the listed members, the survey covers those of the configuration, unless the cluster has left their addresses.
     const seats = [...latest.addresses].filter(([id]) => !member.isVacated(id)).map(([id, peerUrls]) => ({ name: nameOf(id), peerUrls }));
     const { own, survey } = await this.#host.survey(() => this.report(member), seats);
     stopped.throwIfAborted();
@@ -124,6 +126,7 @@ export class Reconciler {
     return undefined;
   }
 
+  /** Makes the first possible change. `basis` is the log index of the configuration for which the steps were planned. */
   async #lead(member: ManagedMember, view: ClusterView, steps: readonly Step[], basis: number): Promise<void> {
     const { replica, store, clearAlarms } = member;
     const { change, text } = steps.find((step) => step.change !== undefined) ?? {};
@@ -165,6 +168,7 @@ export class Reconciler {
       this.#host.publish({ progress: ['waiting for a snapshot from the leader'] });
       return undefined;
     }
+    // Either the members that could recover the cluster, with the entitled one first, or the reason to wait.
     const survivors = this.#host.desired.restore ? survivorsOf(own, survey) : RECOVERY_ADVICE;
     const isSettled = this.#settling.observe(typeof survivors === 'string' ? undefined : survivors.map(({ memberId: id }) => id).join());
     if (typeof survivors === 'string') return this.#waitFor(survivors);

@@ -76,7 +76,9 @@ export function formatFields(fields: Fields): string {
 }
 
 function formatKeys(keys: readonly KeyOperation[], maxBytes: number): string {
-  let [text, bytes, count] = ['', 0, 0];
+  let text = '';
+  let bytes = 0;
+  let count = 0;
   for (const { op, key, rangeEnd, deleted, lifetime } of keys) {
     if (bytes > maxBytes) return `,"keys":[${text}],"omittedKeys":${keys.length - count}`;
     const isRange = rangeEnd !== undefined && rangeEnd.length > 0;
@@ -99,6 +101,7 @@ const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** Cuts a key before a secret. Someone who knows the key can still find its lines by the digest. */
 function keyField(name: string, key: Uint8Array): string {
+  // The search looks past the limit, because a secret that begins before the limit may end after it.
   const start = key.length > 2 * MAX_TEXT_BYTES ? key.subarray(0, 2 * MAX_TEXT_BYTES) : key;
   const offset = mayHaveSecret(start) ? secretOffset(latin1(start)) : undefined;
   if (offset === undefined || offset >= MAX_TEXT_BYTES) return textField(name, key);
@@ -106,6 +109,7 @@ function keyField(name: string, key: Uint8Array): string {
   return `${textField(name, key.subarray(0, offset))},"${name}Length":${key.length},"${name}Sha256":"${digest}"`;
 }
 
+/** Formats a member with a string value. A truncated value also gets `<name>Length`, and one that is not UTF-8 becomes `<name>Base64`. */
 function textField(name: string, value: string | Uint8Array): string {
   if (value.length <= MAX_TEXT_BYTES) {
     const text = typeof value === 'string' ? value : latin1(value);
@@ -124,6 +128,7 @@ function textField(name: string, value: string | Uint8Array): string {
 /** Cuts before a UTF-8 character, so that truncated text is still text. */
 function truncate(bytes: Uint8Array): Uint8Array {
   let end = MAX_TEXT_BYTES;
+  // A character has at most three continuation bytes, which have the form 10xxxxxx.
   while (end > MAX_TEXT_BYTES - 3 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end--;
   return bytes.subarray(0, end);
 }

@@ -7,7 +7,9 @@ import { mayHaveSecret } from './secret-keys.ts';
 
 const BEFORE_KEY = utf8(',"keys":[{"op":"put","key":"');
 const AFTER_KEY = utf8('"}]}\n');
+/** The longest revision, which is a safe integer. */
 const MAX_DIGITS = 16;
+/** The cache of callers is emptied when it reaches this size. */
 const MAX_CALLERS = 1024;
 const [SPACE, QUOTE, ZERO, BACKSLASH, TILDE] = [0x20, 0x22, 0x30, 0x5c, 0x7e];
 
@@ -17,7 +19,7 @@ interface Caller extends Pick<AuditEvent, 'address' | 'certificate' | 'kind' | '
 }
 
 export class PutLines {
-  /** By address. */
+  /** The encoded part of the line for each connection, by its address. */
   readonly #callers = new Map<string, Caller>();
   #last: Caller | undefined;
 

@@ -11,13 +11,17 @@ import { type AuditEvent, MAX_TEXT_BYTES } from './line-format.ts';
 const PERIOD_MS = 10_000;
 const BURST_LINES = 100;
 const LINES_PER_PERIOD = 10;
-/** Further hosts share one bucket. */
+/** Once this many callers have a bucket, further anonymous hosts share one. */
 const MAX_CALLERS = 1000;
-/** Further names of failed logins share one count. The other parts of a count's key come from small sets. */
+/**
+ * Failed logins are counted by user name until a bucket has this many counts. Further names then share one count. The other
+ * parts of a count's key come from small sets, and need no limit.
+ */
 const MAX_NAMED_COUNTS = 10;
 
 interface Bucket {
   tokens: number;
+  /** The calls of this period that got no token, grouped by kind, method, outcome, error and, for a login, user name. */
   readonly counts: Map<string, { readonly event: AuditEvent; count: number }>;
 }
 
@@ -41,7 +45,7 @@ export class Rejections {
     }
     const { kind, method, outcome, error, fields } = event;
     const name = kind === 'login' ? String(fields?.['targetUser']) : undefined;
-    // A client chooses the method of an HTTP request freely.
+    // Only an HTTP request has a path. Its client chooses the method freely, so that must not be part of the key.
     const knownMethod = fields?.['path'] === undefined ? method : '';
     const keyOf = (targetUser: string | undefined): string => `${kind} ${knownMethod} ${outcome} ${error} ${targetUser ?? ''}`;
     const isNamed =
@@ -71,6 +75,7 @@ export class Rejections {
       for (const { event, count } of bucket.counts.values()) this.#write({ ...event, fields: { ...event.fields, count } });
       bucket.counts.clear();
       bucket.tokens += newTokens;
+      // A full bucket is the same as a new one.
       if (bucket.tokens >= BURST_LINES) this.#buckets.delete(caller);
     }
     if (this.#buckets.size > 0) return;

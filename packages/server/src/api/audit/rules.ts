@@ -73,7 +73,7 @@ const putOf = ({ key, lease, ignoreLease }: pb.PutRequest): KeyOperation => ({
 });
 const nameOf = (names: Readonly<Record<string, number>>, value: number): string =>
   Object.keys(names).find((name) => names[name] === value) ?? String(value);
-/** A URL may contain a password before an @. */
+/** Removes everything between the scheme and the last @ of each URL, because it may contain a password. */
 const urlsField = (urls: readonly string[]): Fields => ({
   peerUrls: urls.map((url) => url.replace(/^(\w+:\/\/)?[^]*@/, '$1')).join(),
 });
@@ -126,6 +126,7 @@ const changeOps: Partial<Record<number, KeyOperation['op']>> = {
 
 type TxnOutcome = Pick<pb.TxnResponse, 'responses' | 'succeeded'> | undefined;
 
+/** Describes a transaction, and the key changes that accompany it unless its compares have failed. */
 export function describeWrite({ txn, changes }: Pick<keyspb.WriteRequest, 'changes' | 'txn'>, response: TxnOutcome): Details {
   const keys = txn === undefined ? [] : operationsOf(txn, response, []);
   if (response?.succeeded !== false)

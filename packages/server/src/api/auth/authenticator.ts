@@ -34,12 +34,14 @@ export class Authenticator {
     const { isOwnProcess, metadata, peerCommonName, tracked } = call;
     // The process that embeds the member can access the data directory anyway, so it acts as root.
     if (isOwnProcess === true) return this.#principalForName(ROOT);
+    // A long call remains its user's after its token has expired (`revocations.ts`).
     if (tracked?.user !== undefined) return this.#principalForName(tracked.user);
     const token = tokenOf(metadata);
     if (token !== undefined) {
       const owner = this.#options.tokens.ownerOf(token);
       if (owner === undefined) throw new ApiError('invalid-auth-token');
       const { revision } = this.#options.auth;
+      // `visitor` caches the principal of the token until the auth revision changes.
       if (owner.visitor?.revision !== revision) owner.visitor = this.#principalForToken(owner);
       return owner.visitor;
     }
@@ -77,9 +79,12 @@ export class Authenticator {
 
   #principalForToken({ name, revision, isHeard, isRevoked }: TokenOwner): Principal {
     const { auth } = this.#options;
+    // The token is newer than this member's state. `catchUp` sets `isHeard` once the member has passed a read barrier.
     if (revision !== undefined && revision > auth.revision && isHeard !== true) throw new ApiError('invalid-auth-token');
     if (isRevoked?.() === true) throw new ApiError('invalid-auth-token');
-    return new Principal(auth, name, isRevoked === undefined && revision !== undefined && revision < auth.revision);
+    // A token that cannot tell whether it has been revoked goes stale with any change to users or roles.
+    const isStale = isRevoked === undefined && revision !== undefined && revision < auth.revision;
+    return new Principal(auth, name, isStale);
   }
 
   #principalForName(name: string): Principal {

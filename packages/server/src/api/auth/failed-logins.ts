@@ -24,7 +24,8 @@ export class FailedLoginLog {
   }
 
   add(name: string, isUser: boolean, from: string): void {
-    const [key, fields] = [isUser ? name : undefined, { user: name.slice(0, MAX_NAME_LENGTH), from }];
+    const key = isUser ? name : undefined;
+    const fields = { user: name.slice(0, MAX_NAME_LENGTH), from };
     const failures = this.#byUser.get(key);
     if (failures !== undefined) return void Object.assign(failures, { count: failures.count + 1, fields });
     this.#logger.warn(MESSAGE, fields);

@@ -58,7 +58,7 @@ export class PasswordQueue {
   #isFailingUserRunning = false;
   /** Set while the failing users must wait. */
   #restTimer: Timer | undefined;
-  /** Whether each password matched that was sent in this period, and in the one before, by digest. */
+  /** The remembered results: whether a password matched, by its digest. `recent` is for this period, and `older` for the one before. */
   #results = { recent: new Map<string, boolean>(), older: new Map<string, boolean>() };
   #forgetTimer: Timer | undefined;
 
@@ -130,9 +130,10 @@ export class PasswordQueue {
     result.resolve(isMatch ? work.hash : '');
   }
 
-  /** `digest` is undefined for a new password. */
+  /** Runs a job on a thread. Its result is remembered under `digest`, which is undefined if the job hashes a new password. */
   async #hash(user: string, flow: Flow, { work, result }: Job, digest: string | undefined): Promise<void> {
-    const [isFailing, startedMs] = [this.#failing.has(user), this.#env.clock.monotonicMs()];
+    const isFailing = this.#failing.has(user);
+    const startedMs = this.#env.clock.monotonicMs();
     flow.isRunning = true;
     this.#running++;
     if (isFailing) this.#isFailingUserRunning = true;
@@ -150,6 +151,7 @@ export class PasswordQueue {
     flow.isRunning = false;
     this.#running--;
     if (isFailing) this.#isFailingUserRunning = false;
+    // Inserting the user again moves it to the end of the order of turns.
     this.#flows.delete(user);
     if (flow.waiting.length > 0) this.#flows.set(user, flow);
     this.#dispatch();
@@ -167,6 +169,7 @@ export class PasswordQueue {
     this.#forgetTimer ??= this.#env.timers.every(FORGET_MS, () => {
       const { recent } = this.#results;
       this.#results = { recent: new Map(), older: recent };
+      // After a whole period without a wrong password, no user counts as failing any more.
       if (![...recent.values()].includes(false)) this.#failing.clear();
       if (recent.size > 0) return;
       this.#forgetTimer?.cancel();

@@ -29,7 +29,10 @@ export function browseHandlers(context: ServiceContext): ServiceHandlers<typeof 
   };
 }
 
-/** The revision comes from the key, so that a caller learns nothing about writes to keys that it may not read. */
+/**
+ * Returns the user who wrote the version that a key has at `revision`. The lookup goes through the key's own mod revision, so
+ * that a caller learns nothing about writes to keys that it may not read.
+ */
 async function authorOf(
   context: ServiceContext,
   { key, revision }: browse.AuthorRequest,
@@ -49,6 +52,10 @@ type BrowseRequest = Pick<browse.CountRequest, 'prefix' | 'start' | 'revision' |
 
 type WithHeader<T> = T & { readonly header: pb.ResponseHeader };
 
+/**
+ * Runs the scan that `stepsOf` returns over the keys that the caller may read. The scan may have to wait for its turn, and for
+ * large deletes of its keys, so the caller is authorized again and the time limit begins only when it starts.
+ */
 function serveBrowse<R extends BrowseRequest, T>(
   context: ServiceContext,
   call: ServerCall,

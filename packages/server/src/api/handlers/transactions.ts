@@ -4,6 +4,9 @@
 // read-only transactions, and also those whose compares select a branch without writes, such as a failed
 // compare-and-swap. The member predicts the branch from its local state. If the prediction is a read, it evaluates the
 // compares again after a read barrier. A wrong prediction therefore costs time but never changes the result.
+//
+// A `BorrowedTxn` is a compare-and-swap that has not been decoded. It is a view of the receive buffer, so `owned` must copy it
+// before any wait.
 import type { ServerCall } from '@distrokv/grpc';
 import { BorrowedTxn, hasRange, isReadOnlyTxn, isSteps, leasesOf, owned } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
@@ -18,6 +21,7 @@ import { txnEncodingCost } from './read/encode.ts';
 /** The store's response, whose header has only the revision. */
 type TxnResult = pb.TxnResponse | Promise<pb.TxnResponse>;
 
+/** A short transaction has at most this many operations in each branch. */
 const MAX_SHORT_OPS = 4;
 
 interface PendingTxn {
@@ -46,7 +50,7 @@ export class Transactions {
         store.reads.waitForTxn(request),
       );
     const txn = { request, call, principal };
-    // A read would not see the earlier writes of a pipeline.
+    // A call with a `place` is part of its client's pipeline of writes, and a read would not see the earlier ones.
     if (call.place !== undefined || !this.#mayUseLeases(request, principal)) return this.#propose(txn);
     return request instanceof BorrowedTxn ? this.#compareAndSwap(txn, request) : this.#predictBranch(txn);
   }
@@ -61,7 +65,7 @@ export class Transactions {
     return this.#read(request, call, memory);
   };
 
-  /** A transaction on a few single keys joins the gets, if it would otherwise wait for its sender's long transactions. */
+  /** A transaction on a few single keys is admitted as a point read, if it would otherwise wait for its sender's other transactions. */
   #kindOf(request: pb.TxnRequest, call: ServerCall): ReadKind {
     return this.#context.admission.reads.isBehindTransactions(call) && isShort(request) ? 'point' : 'txn';
   }
@@ -81,7 +85,7 @@ export class Transactions {
       const read = store.reads.failedTxn(put.key, readsElse);
       return held(isSteps(read) ? admission.run(read, call) : read, memory);
     };
-    // If the read has to wait for its turn, the compare may hold by then.
+    // The compare has failed. If the read has to wait for its turn, the compare may hold by then, so such a read returns undefined.
     const reply = admission.reads.admit('point', swap, txn.call, readNow, () => undefined);
     if (!(reply instanceof Promise)) return reply as pb.TxnResponse;
     const kept = { ...txn, request: owned(txn.request) };
@@ -138,7 +142,7 @@ function isShort(request: pb.TxnRequest): boolean {
   return areFew(request.success) && areFew(request.failure) && !hasRange(request);
 }
 
-/** Reports the final size of a response. One with too many pairs to have a cost has reported it while it was read. */
+/** Reserves memory for a finished response. The cost is Infinity for very many pairs, which have reserved theirs while being read. */
 function held<T extends pb.TxnResponse | undefined>(read: T | Promise<T>, memory: ReadMemory): T | Promise<T> {
   if (read instanceof Promise) return read.then((response) => held(response, memory));
   const cost = read === undefined ? 0 : txnEncodingCost(read);

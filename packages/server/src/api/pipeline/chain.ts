@@ -8,6 +8,8 @@
 // ends (`lasting-calls.ts`). A call that outlives the member passes through the next member's chain (`handover.ts`).
 //
 // No function on the path of a put or a range is async, because that would add two promises to every call.
+//
+// A borrowed request is a view of the receive buffer, which the next request overwrites. `owned` copies it.
 import { defined } from '@distrokv/base';
 import { EncodedMessage, GrpcError, type Handlers, type ServerCall } from '@distrokv/grpc';
 import { ApiError, StaleCallerError, isBorrowed, isReadOnlyTxn, owned } from '@distrokv/mvcc';
@@ -105,7 +107,10 @@ export class Chain {
     }) as Call<Request, Response>;
   }
 
-  /** An interrupted call must leave this member's auditor behind before it goes on. Without one, `#attempt` passes it on. */
+  /**
+   * Returns the function that serves an endpoint on this member and on those that replace it. With an audit log, an interrupted
+   * call passes to the next member here, after this member's auditor has seen it end. Without one, `#attempt` passes it on.
+   */
   #routed(endpoint: Endpoint): Serve {
     const { audit, handover } = this.#context;
     const audited = this.#audited(endpoint, (request, call) => this.#attempt(endpoint, request, call, false, true));
@@ -124,7 +129,10 @@ export class Chain {
     return this.#context.audit?.observe(audit, (request, call) => Promise.resolve(serve(request, call)), isInternal) ?? serve;
   }
 
-  /** `isAdmitted` is true once the call has been charged, and `mayCatchUp` false once it has waited for that. */
+  /**
+   * Passes a call through all links once, and calls itself again if a failure has had no effect and may clear. `isAdmitted` is true
+   * once the call has been charged to its sender. `mayCatchUp` is false once the call has waited for this member to catch up.
+   */
   #attempt(endpoint: Endpoint, request: unknown, call: ServerCall, isAdmitted: boolean, mayCatchUp: boolean): unknown {
     const context = this.#context;
     const { admission, config, replica, store } = context;
@@ -132,21 +140,26 @@ export class Chain {
     let result: unknown;
     let release: (() => void) | undefined;
     try {
+      // Fitness: an unfit member steers clients away. It must know beforehand which of them make local calls with short timeouts.
       if ((call.timeoutMs ?? Infinity) < SAFE_TIMEOUT_MS && !endpoint.isInternal && valueOf(endpoint.dependsOn, request) === 'member')
         context.redirector.onLocalCall(call);
       if (context.redirector.isActive && !endpoint.isInternal)
         context.redirector.intercept(call, valueOf(endpoint.dependsOn, request) === 'cluster', admission.senders.of(call).isTenant);
+      // Member: a member that is being replaced leaves the call to the next one, and a learner or a leaderless one may reject it.
       if (context.handover !== undefined && context.handover.state !== 'serving' && this.#isForNextMember(endpoint, request))
         throw new Interrupted();
       if (mayCatchUp) this.#checkMember(endpoint, request, call);
       endpoint.validate?.(request, config.maxTxnOps);
+      // Access: a sole member that is current needs no read barrier. A linearizable read is authorized only after its barrier.
       const barrier = replica.isCurrent ? 'none' : this.#barrierOf(endpoint, request, call);
       const principal = barrier === 'read' ? undefined : authorize(context, endpoint, request, call);
+      // Admission: a call is charged only once, even if it is repeated, or was under way on an earlier member.
       if (!isAdmitted) {
         const sender = admission.enter(call, principal, isUnderWay(call) ? 0 : endpoint.cost);
         isAdmitted = true;
         if (sender.isTenant && !endpoint.isUrgent) release = sender.reserve(memoryOfCall(call));
       }
+      // Barriers: the handler runs at once, unless the call must wait for the read barrier or for the deletion of expired keys.
       const mayMissExpiry = endpoint.expiry !== 'none' && this.#expiry.mayLackKeys;
       if (barrier === 'none' && !mayMissExpiry && !this.#mightSeeExpired(endpoint, request))
         result = endpoint.handler(request, call, principal);
@@ -174,6 +187,7 @@ export class Chain {
       if (isBorrowed(request) && error instanceof StaleCallerError) ({ request } = error);
       // A method that the chain does not authorize may have had an effect. Its internal calls are repeated one by one.
       if (isBorrowed(request) || typeof endpoint.access !== 'function') return this.#fail(endpoint, call, error);
+      // Users or roles have changed since this attempt began, so the call is authorized and tried again.
       const isStale = error instanceof ApiError && error.code === 'auth-old-revision' && store.auth.revision !== authRevision;
       if (isStale) return this.#attempt(endpoint, request, call, isAdmitted, mayCatchUp);
       const caughtUp = mayCatchUp ? this.#catchUp(endpoint, error, call) : undefined;

@@ -1,5 +1,8 @@
 // Delays the handshake of the connections that replace drained ones.
 //
+// An unfit member steers a client away (`redirector.ts`) in two steps. It drains the client's connection with GOAWAY, and then
+// holds the next connection by leaving its handshake unanswered for a while, so that the client prefers its other endpoints.
+//
 // Connections are anonymous, but a drained client reconnects at once, so a host's next connection is taken for the
 // successor of its drained one. The successors of one host may be mixed up, so each is held only for as long as all of
 // their clients can spare.
@@ -7,6 +10,7 @@ import type { Env, Timer } from '@distrokv/env';
 
 /** What is known of a connection that was drained. */
 export interface Drain {
+  /** How long the successor may be held. */
   readonly holdMs: number;
   /** The shortest timeout of its client's recent calls. */
   readonly shortestTimeoutMs: number;

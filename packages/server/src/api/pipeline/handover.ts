@@ -24,7 +24,7 @@ import type { Replica } from '../../consensus/replica/replica.ts';
 /** Returns the response, or a promise if it has to wait or fails. */
 export type Serve = (request: unknown, call: ServerCall) => unknown;
 
-/** The calls that have saved their progress. They wait for a member that has caught up as long as their clients do. */
+/** The calls that have saved their progress. They are held without a timeout, until a member has caught up. */
 const underWay = new WeakSet<ServerCall>();
 
 /** Whether an earlier member has admitted the call, and it may have had an effect. */
@@ -127,7 +127,7 @@ export class Handover {
     return current;
   }
 
-  /** Sets whether the current member expects to be replaced. */
+  /** Sets whether the current member expects to be replaced, because it is receiving a snapshot. */
   expect(isExpected: boolean): void {
     if (this.#current !== undefined) this.#current.snapshotTerm = isExpected ? this.#current.replica.term : undefined;
     this.#release();
@@ -157,7 +157,10 @@ export class Handover {
     this.#takeOver(current);
   }
 
-  /** The chain of a member that is behind serves what it can, and returns the other calls in the same order. */
+  /**
+   * Ends the gap between two members, and passes the held calls that are not under way to the new one. If it is still behind, its
+   * chain serves what it can, and the other calls are held again in the same order.
+   */
   #takeOver({ isReplaced }: Current): void {
     if (isReplaced) return;
     const wasBetween = this.#isBetween;
@@ -203,6 +206,7 @@ export class Handover {
     });
   }
 
+  /** A held call needs a member that is serving. A call that is under way also needs that member to have caught up. */
   #mayGo(call: ServerCall): boolean {
     if (this.#isBetween || this.#current?.state !== 'serving') return false;
     const { isReady, isStale } = this.#current.replica;

@@ -1,7 +1,8 @@
 // Remembers which connections carry calls that this member answers from its own state, such as serializable reads.
 //
-// Those calls succeed even on a member that cannot serve, so the hold of their connection must leave them time. The member
-// has to know that before it fails, because a call that expires during a hold never arrives.
+// An unfit member steers clients away by holding their new connections, which delays the handshake (`redirector.ts`). Local calls
+// succeed even on such a member, so a hold must be shorter than their timeouts. The member has to learn those timeouts while it is
+// still fit, because a call that expires during a hold never arrives.
 import type { Clock } from '@distrokv/env';
 import type { CallConnection } from '@distrokv/grpc';
 

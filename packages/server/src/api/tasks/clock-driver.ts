@@ -1,10 +1,12 @@
 // This member's view of a replicated clock, and the ticks that advance it.
 //
-// The replicated value moves only with ticks. Between ticks, a member adds the monotonic time since the last one: since
-// it measured the tick if it was the proposer, so that commit latency is not lost, and otherwise since it applied it.
+// Leases and key TTLs each count on such a clock. Its replicated value moves only with ticks, which are log commands. Between ticks,
+// a member adds the monotonic time since the last one. The proposer counts from when it measured that tick, so that commit latency
+// is not lost. The other members count from when they applied it.
 //
-// Of the time before a log entry, later ticks add at most `maxTickMs` in total. A TTL that starts that long after the
-// replicated value therefore never ends early, but the clock loses most of the time of an election.
+// When any log entry is applied, the replicated value lags behind real time. Later ticks make up for at most `maxTickMs` of that lag.
+// A TTL that starts at the replicated value plus `maxTickMs` therefore never ends early. The price is that the clock loses most of
+// the time that an election takes.
 import type { Env } from '@distrokv/env';
 
 interface Tick {
@@ -53,8 +55,10 @@ export class ClockDriver<Result> {
     const before = this.#state;
     this.#state = this.#clock.read();
     const isOwnTick = this.#inFlight?.fromMs === before.valueMs && this.#inFlight.toMs === this.#state.valueMs;
-    const [addedMs, monotonicMs] = [this.#state.valueMs - before.valueMs, this.#local.monotonicMs()];
-    // A TTL may have started while the tick was in flight, so its latency counts toward its limit.
+    const addedMs = this.#state.valueMs - before.valueMs;
+    const monotonicMs = this.#local.monotonicMs();
+    // The proposer goes on counting from where its tick ended. But a TTL may have started while the tick was in flight, so the tick
+    // and the latency that is carried over must not exceed `maxTickMs` together.
     if (isOwnTick && before.isRunning)
       this.#sinceMs = Math.max(this.#startMs + addedMs, monotonicMs - Math.max(0, this.#clock.maxTickMs() - addedMs));
     else if (addedMs > 0 || !before.isRunning) this.#sinceMs = monotonicMs;

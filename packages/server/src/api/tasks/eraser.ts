@@ -44,7 +44,12 @@ export class Eraser {
     return member === this.#context.memberId ? this.step(request) : this.#context.peers.erase(member, request);
   }
 
-  /** Starts the work that the request names unless it is under way, and says whether it is done. It does not wait for it. */
+  /**
+   * Starts the work that the request names unless it is under way, and says whether it is done. It does not wait for it.
+   *
+   * A `backupIndex` asks the leader to ship its log up to that index. A `revision` asks this member to erase the history before it.
+   * A request with neither only checks for obstacles.
+   */
   async step({ revision, backupIndex }: peer.EraseRequest): Promise<peer.EraseResponse> {
     try {
       if (backupIndex > 0) return { done: this.#isBackedUp('log', backupIndex), obstacle: '' };
@@ -160,6 +165,7 @@ export class Eraser {
     for (const path of await list()) await this.#until(`${path} ${obstacle}`, async () => !(await list()).includes(path));
   }
 
+  /** Polls `isDone`. Throws `obstacle` after `MAX_WAIT_MS`, and also throws if the member stops. */
   readonly #until: Until = async (obstacle, isDone) => {
     const { clock, timers } = this.#context.env;
     const deadlineMs = clock.monotonicMs() + MAX_WAIT_MS;

@@ -40,7 +40,8 @@ export function leaseDeadlines(context: SweepContext, onEarlier: () => void): Sw
   });
 
   function canEnd({ ttl, endsMs }: Lease): boolean {
-    // A concurrent renewal cancels the expiry by changing `endsMs`, but only if the clock has advanced since the last.
+    // A concurrent renewal cancels the expiry by changing `endsMs`. It changes nothing unless the lease clock has advanced since the
+    // previous renewal, so the lease is not ended before that.
     return replica.canPropose('lease-end') && store.state.leaseClockMs + MAX_TICK_MS + ttl * 1000 > endsMs;
   }
 

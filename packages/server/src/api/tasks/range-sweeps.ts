@@ -47,12 +47,13 @@ export type OnProgress = () => void;
 interface RangeSweep {
   readonly id: string;
   readonly range: KeyRange;
-  /** Undefined until a pass has begun, and after one has been given up. */
+  /** The clock readings up to which the range has been swept. Undefined until a pass has begun, and after one has been given up. */
   floor: ClockReadings | undefined;
   pass: Pass | undefined;
   waiters: number;
 }
 
+/** One pass over a range, which any number of calls can wait for. */
 class Pass {
   /** Whether its keys have needed several batches. */
   isLarge = false;
@@ -69,6 +70,7 @@ class Pass {
     this.#progress.resolve();
   }
 
+  /** Calls `onProgress` after each `report`, and settles as the pass does. */
   async follow(onProgress: OnProgress): Promise<void> {
     for (;;) {
       await this.#progress.promise;
@@ -206,6 +208,7 @@ export class RangeSweeps {
   }
 }
 
+/** Runs `search`, and reports progress to the waiting calls after each step. */
 function* reporting(search: Steps<DueKeys>, pass: Pass): Steps<DueKeys> {
   try {
     for (let step = search.next(); ; step = search.next()) {

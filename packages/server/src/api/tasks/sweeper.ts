@@ -1,4 +1,5 @@
-// Runs batches of due work, one at a time. The leader goes on until none is left.
+// Schedules one kind of timed work, such as the expiry of leases or keys. A `Sweep` says when work is due and does one batch of it.
+// The `Sweeper` sets the timer and runs the batches, one at a time. On the leader, it goes on until no due work is left.
 import type { Timer } from '@distrokv/env';
 import type { ServiceContext } from '../handlers/context.ts';
 
@@ -67,6 +68,7 @@ export class Sweeper {
     return (this.#batch ??= new Promise((resolve) => {
       const timer = env.timers.after(MAX_BATCH_WAIT_MS, () => resolve(false));
       const batch = this.#sweep.batch().catch((error: unknown) => logger.debug('failed to propose an expiry', { error }));
+      // `isComplete` is undefined if the batch has failed.
       void batch.then((isComplete) => {
         timer.cancel();
         this.#batch = undefined;

@@ -1,8 +1,10 @@
-// The queue of overdue keys that calls are waiting for. It serves the flows round-robin.
+// The queue of overdue keys that calls are waiting for. A call must not see such keys, so they are deleted ahead of the
+// others (`expiry.ts`). The queue serves the flows, which are the senders of the calls, round-robin.
 import { FairQueue } from '@distrokv/base';
 import { MAX_DUE_KEYS } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';
 
+/** Keys that are deleted together. The task that takes them from the queue sets `state`. */
 export interface Wanted {
   readonly keys: readonly keyspb.DueKey[];
   /** Whether they fill a batch by themselves. */
@@ -36,7 +38,7 @@ export class WantedKeys {
   }
 }
 
-/** Long keys count as several, which bounds the size of the command. */
+/** Returns how much of a batch the keys take. A key counts once, and once more for every 256 bytes, which bounds the command's size. */
 export function weightOf(keys: readonly keyspb.DueKey[]): number {
   return keys.reduce((sum, { key }) => sum + 1 + (key.length >>> 8), 0);
 }

@@ -3,6 +3,11 @@
 import { hasUrlCredentials, redactUrl } from '@distrokv/base';
 import { ServerError } from '../errors.ts';
 
+/** Captures the `s` of `unixs`, and the path. The two slashes are optional. */
+const UNIX_URL = /^unix(s?):(?:\/\/)?([^\s?#]+)$/;
+/** Captures the scheme, the host, which may be an IPv6 address in brackets, and the port. */
+const TCP_URL = /^([a-z]+):\/\/(\[[0-9a-fA-F:.%]+\]|[^:/?#[\]\s]+):(\d{1,5})\/?$/;
+
 /**
  * A parsed listen or advertise URL, as returned by {@link parseEndpointUrl}. The forms are "http://127.0.0.1:2379" for
  * TCP and "unix:///run/member.sock" for a Unix domain socket. The schemes `https` and `unixs` add TLS.
@@ -44,9 +49,9 @@ export interface InitialMember {
 export function parseEndpointUrl(text: string, setting: string): EndpointUrl {
   const invalid = (reason: string): ServerError =>
     new ServerError('invalid-config', `${setting}: ${JSON.stringify(redactUrl(text))} ${reason}`);
-  const [, secure, path] = /^unix(s?):(?:\/\/)?([^\s?#]+)$/.exec(text) ?? [];
+  const [, secure, path] = UNIX_URL.exec(text) ?? [];
   if (path !== undefined) return { text, host: `unix:${path}`, port: 0, isSecure: secure === 's' };
-  const match = /^([a-z]+):\/\/(\[[0-9a-fA-F:.%]+\]|[^:/?#[\]\s]+):(\d{1,5})\/?$/.exec(text);
+  const match = TCP_URL.exec(text);
   if (!match) throw invalid('is not of the form http://HOST:PORT or unix:///PATH');
   const [, scheme, host, port] = match as unknown as [string, string, string, string];
   if (scheme !== 'http' && scheme !== 'https') throw invalid('has an unsupported scheme: use http, https, unix or unixs');

@@ -89,10 +89,13 @@ export const DATA_FILES: Readonly<Record<DataFile, Row>> = {
   '.shared': { kind: 'other' },
 };
 
-/** Begins the marker DAMAGED of a repaired member of a larger cluster. Its store has all that its log can give. */
+/**
+ * The text of the marker DAMAGED begins with this if a member of a larger cluster was repaired without its peers. Its store then
+ * already has all that its log can give.
+ */
 export const REPAIRED_PREFIX = 'repaired: ';
 
-/** The text of the marker RESTORING if the member itself is restoring its backup. That of a command is empty. */
+/** The text of the marker RESTORING if the member itself is restoring its backup. The marker is empty if a command is. */
 export const OWN_RESTORE = 'at start';
 
 const MAX_MARKER_BYTES = 1 << 20;

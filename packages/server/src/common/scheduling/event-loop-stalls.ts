@@ -38,9 +38,11 @@ export class StallDetector {
   #heartbeatTimer: Timer | undefined;
   /** Takes the samples while the member is busy or late. */
   #fastTimer: Timer | undefined;
+  /** The number of consecutive samples in which the member was idle and on time. */
   #calmSamples = 0;
   #lastMs = 0;
   #lastCpuMs = 0;
+  /** A ring buffer of the recent stalls, each without the part that CPU time excuses. */
   readonly #recentMs = new Float64Array(RECENT_SAMPLES);
   #samples = 0;
   #maxMs = 0;
@@ -67,6 +69,8 @@ export class StallDetector {
    * because a single pause is over by the time that it is noticed.
    */
   get starvedMs(): number {
+    // An event arrives during a stall with a probability of the stall's length over the total time, and then waits for half of it on
+    // average. The mean wait is therefore the sum of the squares over twice the total time.
     let [sum, sumOfSquares, longest] = [0, 0, 0];
     for (const ms of this.#recentMs) [sum, sumOfSquares, longest] = [sum + ms, sumOfSquares + ms * ms, Math.max(longest, ms)];
     return Math.floor((sumOfSquares - longest * longest) / (2 * (sum + RECENT_SAMPLES * this.#periodMs)));

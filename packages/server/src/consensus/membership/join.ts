@@ -19,8 +19,13 @@ import { TlsFiles } from '../../common/network/tls-files.ts';
 import { hasPeerError } from '../../common/network/peer-errors.ts';
 import { type Wording, word } from '../../common/terms.ts';
 
+/** In each round, every known peer is asked once. */
 const ROUNDS = 10;
 const RETRY_DELAY_MS = 1000;
+/**
+ * A rejoin gives up after this many rounds if the member that it would replace is still running. One rejection is not enough,
+ * because a connection briefly outlives a machine that has vanished.
+ */
 const ROUNDS_WHILE_RUNNING = 3;
 
 /** Returns the IDs that the cluster has assigned to this member. Throws `ServerError` with code `cannot-join`. */
@@ -32,7 +37,8 @@ export async function joinCluster({ config, env, logger }: { config: ServerConfi
   const dialOptions = { env, electionMs: config.electionMs, tls: () => files?.client };
   const auth = await callerAuth({ env, config });
   // The errors of the latest round. A rejection is reported in preference to an unavailable peer.
-  let [rejection, outage] = ['', ''];
+  let rejection = '';
+  let outage = '';
   for (let round = 0; round < ROUNDS; round++) {
     if (round > 0) await env.timers.sleep(RETRY_DELAY_MS);
     if (round >= ROUNDS_WHILE_RUNNING && hasPeerError(rejection, 'member-running'))

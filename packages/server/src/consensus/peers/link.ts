@@ -59,6 +59,7 @@ export class PeerLink {
   #hello: pb.PeerHello | undefined;
   #target: string | undefined;
   #channel: Channel | undefined;
+  /** A silent connection that stays open beside its successor. See `#keepSending`. */
   #replaced: { readonly channel: Channel; readonly timer: Timer } | undefined;
   #closed = false;
   readonly #backoff = new Backoff({ firstMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS });
@@ -148,6 +149,7 @@ export class PeerLink {
     await this.#running;
   }
 
+  /** Reconnects until the link is closed. It stays with a target whose handshake has succeeded, and otherwise tries the next. */
   async #keepConnected(): Promise<void> {
     const { clock } = this.#options.env;
     for (let next = 0; !this.#closed;) {
@@ -170,6 +172,7 @@ export class PeerLink {
     this.#target = target;
     let wasOpen = false;
     try {
+      // A connection without a proof of the peer secret is closed as soon as the cluster begins to require one.
       using _tolerated = auth && !(await auth.introduce(channel, target, peerId)) ? auth.tolerate(() => channel.close()) : undefined;
       await this.#runStream(channel, target, () => {
         wasOpen = true;
@@ -204,6 +207,7 @@ export class PeerLink {
     };
     const read = async (): Promise<void> => {
       for await (const { hello } of stream.responses) {
+        // The first response is the peer's hello, which opens the link. Every later one is an acknowledgement.
         if (this.#stream === stream) {
           const wasOverdue = this.isOverdue;
           this.#detector ??= new SilenceDetector({ ...this.#options, target, ping: () => void stream.send(EMPTY_BATCH), onSilent });

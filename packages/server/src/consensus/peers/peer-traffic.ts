@@ -24,8 +24,9 @@ export class TrafficCounters {
     const startMs = clock.monotonicMs();
     try {
       const { wallMs } = await channel.unary(pb.Peer.methods.ping, {}, { timeoutMs });
-      // The peer read its clock at some moment of the round trip.
-      const [endMs, tookMs] = [clock.wallMs(), clock.monotonicMs() - startMs];
+      const endMs = clock.wallMs();
+      const tookMs = clock.monotonicMs() - startMs;
+      // The peer read its clock at some moment of the round trip, so only the distance of its reading from that interval is certain.
       this.clockOffsetMs = wallMs - Math.min(endMs, Math.max(endMs - tookMs, wallMs));
       this.roundTrips.observe(tookMs / 1000);
     } catch {
@@ -49,12 +50,14 @@ export class TrafficCounters {
   }
 }
 
+/** Estimates of what a message and a log entry take besides their data. */
 const MESSAGE_OVERHEAD_BYTES = 64;
+const ENTRY_OVERHEAD_BYTES = 24;
 
 /** Estimates the size of a message on the wire. */
 export function estimateMessageBytes(message: Message): number {
   let bytes = MESSAGE_OVERHEAD_BYTES;
-  if (message.kind === 'append-entries') for (const entry of message.entries) bytes += entry.data.length + 24;
+  if (message.kind === 'append-entries') for (const entry of message.entries) bytes += entry.data.length + ENTRY_OVERHEAD_BYTES;
   if (message.kind === 'propose') for (const command of message.commands) bytes += command.length;
   return bytes;
 }

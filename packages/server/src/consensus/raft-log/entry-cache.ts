@@ -10,6 +10,8 @@ const ENTRY_OVERHEAD_BYTES = 64;
  * limit.
  */
 const UNREAD_FACTOR = 4;
+/** The array is compacted once more than this many of its slots, and more than half of them, are empty. */
+const MAX_EMPTY_SLOTS = 1024;
 
 export class EntryCache {
   readonly #maxBytes: number;
@@ -87,6 +89,7 @@ export class EntryCache {
     this.#evict(index);
   }
 
+  /** Evicts the oldest entries while they are released or the cache is over its limit. The newest entry always stays. */
   #evict(releasedIndex = 0): void {
     while (this.#dropped < this.#entries.length - 1) {
       const { index, data } = this.#entries[this.#dropped] as Entry;
@@ -96,7 +99,7 @@ export class EntryCache {
       // then.
       this.#entries[this.#dropped++] = undefined;
     }
-    if (this.#dropped > 1024 && this.#dropped * 2 > this.#entries.length) {
+    if (this.#dropped > MAX_EMPTY_SLOTS && this.#dropped * 2 > this.#entries.length) {
       this.#entries = this.#entries.slice(this.#dropped);
       this.#dropped = 0;
     }

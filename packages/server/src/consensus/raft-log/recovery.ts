@@ -35,7 +35,10 @@ export const MISSING_SEGMENT = 'segment is missing: put it back if it was moved 
 const EXTRA = new Uint8Array(8);
 /** Enough for the file header and the header record. */
 const HEAD_BYTES = 512;
-/** Segments also hold headers and preallocated space, so this many times the cache's size of them is read into it. */
+/**
+ * Recovery fills the entry cache from the end of the log. Segments also hold headers and preallocated space, so it takes the
+ * entries from this multiple of the cache's size.
+ */
 const CACHE_MARGIN = 1.25;
 
 /** Resolves to the index up to which the member with this identity will read no entries, if there is one. */
@@ -140,10 +143,11 @@ async function recoverInto(
   const unread = unneededUpTo && sequences.length > 1 ? await unneededSegments(sequences, opened, unneededUpTo) : [];
   for (const segment of unread) state.addUnread(segment);
   for (let i = unread.length; i < sequences.length; i++) {
-    const [sequence, file] = [sequences[i] as number, opened[i] as File];
+    const sequence = sequences[i] as number;
+    const file = opened[i] as File;
     const { path } = file;
-    // Later entries would evict all but the end of the older segments from the cache, so the rest is not copied into it. The
-    // size of the newest file says little about its entries.
+    // Only the end of the log is copied into the cache, because later entries would evict the rest. `olderBytes` is the distance
+    // from the start of this segment to the newest one, which is left out because its size says little about its entries.
     const olderBytes = opened.slice(i, -1).reduce((sum, each) => sum + each.size(), 0);
     const { contents, leftovers } = await loadSegment(state, sequence, file, olderBytes - CACHE_MARGIN * state.recent.maxBytes);
     if (sequence !== newest && !contents.hasZeroTail)
@@ -165,7 +169,7 @@ async function recoverInto(
   return undefined;
 }
 
-/** Returns the segments before the last one that starts at an unneeded entry, or none if a header is unreadable. */
+/** Returns the leading segments that hold only unneeded entries, or none if a header is unreadable. */
 async function unneededSegments(sequences: readonly number[], files: readonly File[], unneededUpTo: UnneededUpTo): Promise<Segment[]> {
   // Reading the whole log reports what is wrong with a header.
   const segments = await Promise.all(files.map((file, i) => readHead(sequences[i] as number, file).catch(() => undefined)));
@@ -213,7 +217,8 @@ export async function removeSegments(fs: FileSystem, directory: string, segments
 
 /**
  * Replays one segment into `state`. `leftovers` are the earlier segments that it makes obsolete (see
- * `LogState.takeLeftovers`).
+ * `LogState.takeLeftovers`). Entries go into the cache from the file offset `cachedFromOffset` on, or if the cache has entries
+ * already, because it must be contiguous.
  */
 async function loadSegment(
   state: LogState,
@@ -277,7 +282,10 @@ async function removeTemporaries(fs: FileSystem, directory: string): Promise<num
   return sequencesIn(names);
 }
 
-/** Replaces the segments that a former owner may still change: it appends to the newest, and trims the one before. */
+/**
+ * Call it after taking over the lock from a process that may still be running. That process appends to the newest segment and trims
+ * the one before, so both are replaced with copies, which its open descriptors do not reach.
+ */
 export async function fenceSegments(fs: FileSystem, directory: string): Promise<void> {
   const paths = (await removeTemporaries(fs, directory)).slice(-2).map((sequence) => segmentPath(directory, sequence));
   for (const path of paths) await copyFile(fs, path, path);

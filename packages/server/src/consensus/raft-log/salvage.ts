@@ -99,6 +99,8 @@ class Salvage implements LogSalvage {
     const found = this.#read(bytes, path);
     this.isSealed = found !== undefined && endsInSeal(bytes, bytes.length, found.salt);
     if (!found) return;
+    // `end` is where the unbroken run of intact records ends. `proof` is the offset of a later record, if any, which shows that the
+    // bytes at `end` had been synced.
     const { salt, end, proof } = found;
     // A segment gets its name only when its first record is durable.
     if (end === HEADER_BYTES && proof === undefined) this.addFault({ file: path, what: 'missing segment header record' });
@@ -110,12 +112,14 @@ class Salvage implements LogSalvage {
     if (isCorrupt) this.faults.push({ file: path, offset: end, what: 'corrupt record' });
     // The rest of the file is usually preallocated zeros, in which no record starts.
     const readTo = isCorrupt ? Math.min(bytes.length, bytes.findLastIndex((byte) => byte !== 0) + RECORD_HEADER_BYTES) : end;
+    // Where no intact record starts, the search advances by one byte until it finds the next.
     let isSkipping = false;
     for (let offset = 0; offset + RECORD_HEADER_BYTES <= readTo;) {
       const payload = recordAt(bytes, offset, offset, salt);
-      // An empty record only marks that everything before it was synced.
+      // Records may be missing at `end`, and before each record that the search has found. `#continueAt` clears the flag.
       this.isEndLost ||= offset === end || (payload !== undefined && isSkipping && offset > end);
       isSkipping = payload === undefined;
+      // An empty record only marks that everything before it was synced.
       if (payload !== undefined && payload.length > 0) this.#add(payload, path, offset);
       offset += payload === undefined ? 1 : RECORD_HEADER_BYTES + payload.length;
     }
@@ -161,6 +165,7 @@ class Salvage implements LogSalvage {
 
   /** Discards the entries from `index` on, which the next record overwrites. */
   #continueAt(index: number, ofTerm: number): void {
+    // The term has changed across a gap, so a lost record of a new leader may have overwritten any uncommitted entry before it.
     if (this.isEndLost && ofTerm !== this.#lastTerm)
       for (const earlier of this.entries.keys()) if (earlier > this.#commitBefore && earlier < index) this.mayBeOverwritten.add(earlier);
     for (let next = index; next <= this.lastIndex; next++) this.entries.delete(next);

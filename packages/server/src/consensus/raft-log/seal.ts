@@ -11,9 +11,9 @@ import { isDiskFull } from './preallocation.ts';
 
 const emptyBatch = (): Uint8Array => encodeBatch({ hardState: undefined, entries: [] }).first;
 const RECORD_BYTES = emptyBatch().length;
-/** Without it, the file would also look sealed once a failed append had been cut off. */
+/** The zero byte after the empty batch. Without it, the file would also look sealed once a failed append had been cut off. */
 const PADDING_BYTES = 1;
-/** The preallocated space that a segment must keep between the two steps. */
+/** The preallocated space that a segment must keep between the two steps. It exceeds the padding, so the file does not look sealed. */
 export const UNSEALED_ROOM_BYTES: number = PADDING_BYTES + 1;
 
 /** The first step. Returns the size that seals the file, or undefined if the disk has no room. The caller must sync. */

@@ -131,6 +131,10 @@ export class Applier {
     await Promise.all(this.#deletions);
   }
 
+  /**
+   * Applies the queued entries until none is left. Each is executed and then committed to the store. `onApplied` is called at the
+   * end of each batch, and before yielding at the end of a time slice.
+   */
   async #run(): Promise<void> {
     const { env, onApplied } = this.#options;
     await Promise.resolve(); // Lets `add` assign `#running` first.
@@ -147,6 +151,7 @@ export class Applier {
         }
         this.#current = entries;
         for (const entry of entries) {
+          // The no-op that is the first entry of a new cluster carries its UUID (`first-entries.ts`).
           const hasUuid = entry.kind === 'noop' && entry.data.length > 0;
           if (hasUuid) this.#options.store.cluster.setUuid(entry.data);
           if (entry.kind === 'config') applyConfiguration(this.#options.store, entry);
@@ -278,7 +283,10 @@ export class Applier {
       }
   }
 
-  /** Ends a command that has run in steps. */
+  /**
+   * Records the result of a command that has run in steps. If the store has left a remainder of the work for later, the result is
+   * wrapped in `Unfinished` together with that remainder.
+   */
   #endLong(applied: EntryProgress, result: Result): void {
     const remainder = this.#options.store.takeRemainder();
     if (result instanceof Error) remainder?.[Symbol.dispose]();

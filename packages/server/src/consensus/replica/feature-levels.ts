@@ -70,7 +70,7 @@ export class FeatureLevels {
     else logger.info('some members run an older version: features that they lack are rejected until they are upgraded', { members: older });
   }
 
-  /** The level that a held cluster may still reach. Only a version with that level gives a new cluster a UUID. */
+  /** The level that a held cluster may still reach. A cluster with a UUID was created by a version that supports `LEVEL.auth`. */
   get #initialLevel(): number {
     return this.#options.store.cluster.uuid === undefined ? LEVEL.first : LEVEL.auth;
   }

@@ -1,10 +1,14 @@
-// Refuses the writes that bypass an index while the store is below the feature level from which the state machine does that.
+// Refuses writes that would bypass a secondary index, before they are proposed.
 //
-// An older version would apply such a write from the log, so it must be refused before it gets there. This is the last stop on
-// that way, and the order of the log is that of the calls here. A sole member therefore decides exactly, if it also counts the
-// definitions that it has submitted but not yet applied. It never needs the level, and an embedded store keeps its rollback.
+// A space is the keys under `NAME/`. It is indexed while its definition, the key `NAME.index/state`, lists an index. Only the
+// application can compute the index entries, so any other write to the space must be refused (proto/src/recipes/index-guard.ts).
+// From the feature level `indexGuard`, the state machine does that, and this file does nothing.
 //
-// In a cluster, another member may not have applied a new definition yet. So the level is raised just ahead of one, if it can be.
+// Below that level, an older version would apply such a write from the log, so it must not get there. Commands enter the log in the
+// order in which they pass this check. A sole member therefore decides exactly, if it also counts the definitions that it has
+// submitted but not yet applied. It never needs the level, so an embedded store can still be rolled back to an older version.
+//
+// In a cluster, another member may not have applied a new definition yet. So the level is raised just ahead of a definition, if it can be.
 import { equalRanges } from '@distrokv/base';
 import { type CommandResult, LEVEL, LogCommand, type Store, type Unguarded, bypassesIndex, definitionOf } from '@distrokv/mvcc';
 import { type IndexedLookup, isGuarding, nameInDefinitionKey } from '@distrokv/proto';
@@ -46,6 +50,7 @@ export class IndexCheck {
     return this.#options.store.indexGuard.lookUp(bytes, start, end);
   };
 
+  /** Returns the names of the spaces to which the command gives their first index, or undefined if there are none. */
   #newlyIndexedBy({ kind, request }: Unguarded): Uint8Array[] | undefined {
     if (kind !== 'txn') return undefined;
     let names: Uint8Array[] | undefined;
@@ -58,9 +63,10 @@ export class IndexCheck {
     return names;
   }
 
+  /** Submits a command that defines indexes, and treats its spaces as indexed until the command has been applied or has failed. */
   #define(names: readonly Uint8Array[], logged: LogCommand): Promise<CommandResult> {
     const { levels, store, submit } = this.#options;
-    // Whatever makes this command fail also meets the definition.
+    // `guard-indexes` raises the level. Its failure is ignored, because the same cause would make the definition fail too.
     if (store.members.length > 1 && levels.check(LEVEL.indexGuard) === undefined)
       submit(new LogCommand({ kind: 'guard-indexes', request: undefined })).catch(() => undefined);
     for (const name of names) this.#expected.add(name);

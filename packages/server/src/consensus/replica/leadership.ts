@@ -1,5 +1,6 @@
 // Moves leadership away from this member: on request, before it stops, when its disk is full, and when the Raft core
-// finds a better leader (packages/raft/src/placement.ts). It also tells the core what it cannot measure itself.
+// finds a better leader (packages/raft/src/placement.ts). It also tells the core what the core cannot measure: the
+// latency of the disk, event-loop stalls, and the state of the connections. A peer is connected if `peers.levelOf` knows its level.
 import type { MemberId } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { DEFAULT_PRIORITY, type Handover, type Raft, type TransferResult, isQuorum } from '@distrokv/raft';
@@ -51,13 +52,17 @@ export class Leadership {
     if (!this.#hasMetAllVoters) this.#campaignIfAllConnected();
   }
 
-  /** A quorum is not enough, because a missing voter may be the only one to know that the others' data is stale. */
+  /**
+   * Lets a member that has just started campaign early, once it is connected to all voters. A quorum is not enough, because a
+   * missing voter may be the only one to know that the others' data is stale.
+   */
   #campaignIfAllConnected(): void {
     const { id, raft, peers } = this.#options;
     this.#hasMetAllVoters = raft.configuration.voters.every((voter) => voter === id || peers.levelOf?.(voter) !== undefined);
     if (this.#hasMetAllVoters) raft.campaignSoon();
   }
 
+  /** Called on every tick. Counts late heartbeats, and remembers whether the last known leader was this member. */
   noteTick(sinceStartMs: number): void {
     const { id, leader, heartbeatMs } = this.#options;
     // The first period of the timer may be longer (`Timers.every`).
@@ -67,7 +72,7 @@ export class Leadership {
     if (leader() !== undefined) this.#wasLastLeader = leader() === id;
   }
 
-  /** Whether this member has a leader, or was the last one that it knew. Not all members of a partitioned cluster do. */
+  /** Whether this member has a leader, or was itself the last leader that it knew. In a partitioned cluster, that is not true of all. */
   get hasOrWasLeader(): boolean {
     return this.#options.leader() !== undefined || this.#wasLastLeader;
   }

@@ -1,4 +1,7 @@
 // Decides when a member gives up on the requests that wait for the cluster.
+//
+// It tells two kinds of outage apart. The member is leaderless if it has known no leader for a while. It is stranded if it has been
+// stuck for a while: it cannot serve and applies nothing, although it is connected to a majority.
 import type { LogIndex } from '@distrokv/base';
 import type { GrpcError } from '@distrokv/grpc';
 import { noLeader, steppedAside } from './errors.ts';

@@ -17,7 +17,7 @@ import { type QueueHead, WaitQueue } from './wait-queue.ts';
 import type { InternalCalls, ServiceHandlers } from '../../pipeline/chain.ts';
 import { Progress } from '../../pipeline/handover.ts';
 
-/** The last leader that each has sent. */
+/** For each `Observe` call that is passing to a new member (`handover.ts`), the last leader that it has sent. */
 const interruptedObservers = new Progress<QueueHead | undefined>();
 
 export class ElectionService {
@@ -50,6 +50,7 @@ export class ElectionService {
     const waiter = await queue.enqueue(lease, value);
     const leader = { name, key: waiter.key, rev: waiter.revision, lease: waiter.lease };
     await queue.leaveOnFailure(waiter, async () => {
+      // The lease already had a key in this election. The key keeps its place, and gets the new value.
       if (waiter.existing && !equalBytes(waiter.existing.value, value)) await this.#proclaim({ leader, value }, call);
       if (!(await queue.wait(waiter, signals))) throw new GrpcError('unknown', 'election: session is expired');
     });
@@ -82,6 +83,7 @@ export class ElectionService {
     const sender = this.#context.admission.senders.of(call);
     const refusal = sender.addWatch();
     if (refusal !== undefined) throw refusal;
+    // Until it ends, the stream counts as one of its sender's watches, and a stranded member may end it (`redirector.ts`).
     using _counted = { [Symbol.dispose]: () => sender.removeWatch() };
     using _movable = this.#context.redirector.trackStream(call, (error) => call.abort(error));
     try {

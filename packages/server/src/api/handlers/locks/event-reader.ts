@@ -1,5 +1,5 @@
-// A watch for use inside the server. It returns the first event of each revision in a key or range, one at a time. That is
-// every event of a single key, and it keeps a revision of any size out of memory.
+// A watch for use inside the server. It returns the first event of each revision in a key or range, one at a time. A watch
+// of a single key thus misses no event, and a watch of a range never holds a large revision in memory.
 import {
   ApiError,
   type EventBatch,
@@ -64,6 +64,8 @@ export class EventReader implements WatchSink, Disposable {
     this.#store.watches.remove(this.#watcher);
   }
 
+  // --- WatchSink: called by the store. ---
+
   get hasRoom(): boolean {
     return this.#bufferedBytes < MAX_BUFFERED_BYTES;
   }
@@ -72,11 +74,13 @@ export class EventReader implements WatchSink, Disposable {
     this.#isParked = true;
   }
 
+  /** Returns the number of watchers that have accepted the batch. This sink has only one. */
   events(_tags: readonly number[], _maxWatchers: number, { events }: EventBatch): number {
     this.#add(events);
     return 1;
   }
 
+  /** Receives a revision that is too large for a batch. Its first part contains the only event that is needed. */
   stream(_watcher: Watcher, revision: StreamableRevision): void {
     const [part] = revision.parts;
     if (part !== undefined) this.#add(pb.WatchResponse.decode(revision.read(part)).events);

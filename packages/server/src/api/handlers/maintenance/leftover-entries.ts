@@ -8,11 +8,18 @@ import { definitionKeyOf, type keyspb, nameInEntryKey, etcdserverpb as pb, recor
 import { type Cancellable, runInSlices } from '../../../common/scheduling/time-slices.ts';
 import type { ServiceContext } from '../context.ts';
 
-/** An entry that was added to an expiring record is later than that second by the time that its write took. */
+/**
+ * Entries that are due within this time are examined. A second would not be enough: an entry that was added to an expiring
+ * record is due later still, by the time that its write took.
+ */
 const HORIZON_MS = 30_000;
 
-/** The keys that were due at `now` must have been deleted. */
+/**
+ * Expires the entries whose records are gone, ahead of their deadlines. The caller must have waited for the deletion of the keys
+ * that were due at `now`.
+ */
 export async function expireLeftoverEntries({ env, replica, store }: ServiceContext, now: ClockReadings, call: Cancellable): Promise<void> {
+  /** Returns the keys that are index entries and have lost their record. The value of an entry is the ID of its record. */
   function* leftoversAmong(keys: readonly keyspb.DueKey[]): Steps<keyspb.DueKey[]> {
     const leftovers: keyspb.DueKey[] = [];
     for (const entry of keys) {
@@ -21,7 +28,8 @@ export async function expireLeftoverEntries({ env, replica, store }: ServiceCont
       const id = yield* valueOf(entry.key);
       if (id === undefined || (yield* valueOf(definitionKeyOf(name))) === undefined) continue;
 
-      // A record that has taken the key of the expired one, and outlives the entry, cannot be its owner.
+      // The entry's own record would be due no later than the entry. If the key has no deadline or a later one, that record is
+      // gone, even if another has taken its key.
       const recordKey = concatBytes([recordsPrefixOf(name), id]);
       yield store.expiries.prefetch(recordKey);
       const deadline = store.expiries.get(recordKey);
@@ -36,6 +44,7 @@ export async function expireLeftoverEntries({ env, replica, store }: ServiceCont
     return response?.case === 'responseRange' ? response.value.kvs[0]?.value : undefined;
   }
 
+  // A deadline is on either the wall clock or the store's running clock, and each is searched separately.
   for (const wallClock of [true, false]) {
     const toMs = (wallClock ? now.wallMs : now.runningMs) + HORIZON_MS;
     let after: keyspb.DueKey | undefined;

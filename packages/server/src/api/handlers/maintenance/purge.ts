@@ -21,7 +21,10 @@ type Handlers = Pick<ServiceHandlers<typeof keyspb.Keys>, 'continuePurge' | 'pur
 export function purgeHandlers(context: ServiceContext, eraser: Eraser, expiry: ExpiryTask): Handlers {
   const { env, replica, store } = context;
 
-  /** Other calls tolerate a key that has only just expired. Its deletion would put it into the log that the purge keeps. */
+  /**
+   * Waits until every key that is due now has been deleted. Other calls tolerate a key that has only just expired, but a later
+   * deletion would write the key's name into the part of the log that the purge keeps.
+   */
   async function awaitExpiries(call: Cancellable): Promise<void> {
     const { now } = expiry;
     while ((await runInSlices(env, store.expiries.dueSince({ wallMs: 0, runningMs: 0 }, now, 1), call)).length > 0) {
@@ -30,7 +33,10 @@ export function purgeHandlers(context: ServiceContext, eraser: Eraser, expiry: E
     }
   }
 
-  /** Only one member works at a time, so that the others serve at full speed. */
+  /**
+   * Asks the members in turn, and stops at the first that is not done, so that the others serve at full speed. Throws an error that
+   * begins with `failure` if a member reports an obstacle.
+   */
   async function isErasedEverywhere(revision: number, failure: string): Promise<boolean> {
     const { members } = store;
     for (const { id, name } of members) {
@@ -46,13 +52,14 @@ export function purgeHandlers(context: ServiceContext, eraser: Eraser, expiry: E
 
   return {
     async purge(_request, call, principal) {
+      // Revision 0 erases nothing. It only has each member check for obstacles.
       await isErasedEverywhere(0, 'the purge cannot begin');
       await awaitExpiries(call);
       await expireLeftoverEntries(context, expiry.now, call);
       // A compaction keeps the keys that changed at its own revision, so it must be at a later one than any so far.
       const request = { revision: store.state.revision + 1, physical: false };
       await replica.propose({ kind: 'raise-revision', request }, principal);
-      // That command has done nothing if a write came first.
+      // `raise-revision` also compacts, but does nothing if a write has reached that revision first.
       if (store.state.compactRevision < request.revision)
         await replica.propose({ kind: 'compact', request }).catch((error: unknown) => {
           if (!(error instanceof ApiError && error.code === 'compacted')) throw error;

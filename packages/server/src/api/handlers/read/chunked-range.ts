@@ -25,7 +25,8 @@ export function chunkedRange(context: ServiceContext, request: pb.RangeRequest, 
 export function chunkedResult(context: ServiceContext, response: pb.RangeResponse, call: ServerCall, arena: ValueArena): ChunkedResponse {
   return inSlices(context, call, function* (output) {
     const chunks: mvccpb.KeyValue[][] = [];
-    let [byteLength, chunkStart] = [0, -Infinity];
+    let byteLength = 0;
+    let chunkStart = -Infinity;
     for (const kv of response.kvs) {
       if (byteLength - chunkStart >= CHUNK_BYTES) {
         chunks.push([]);
@@ -53,7 +54,9 @@ function inSlices(context: ServiceContext, call: ServerCall, write: (output: Chu
 function* scanAndSend(context: ServiceContext, request: pb.RangeRequest, call: ServerCall, output: ChunkWriter): Steps<void> {
   authorize(context, kvRows.range, request, call);
   using _ = abortIfRevoked(context, call, ({ rights }) => rights.checkRead(request));
-  let [byteLength, countedBytes] = [0, 0];
+  // The encoded size of the pairs, and their size as the store counts it toward its limit on a response.
+  let byteLength = 0;
+  let countedBytes = 0;
   const measure = (kv: mvccpb.KeyValue, valueBytes: number): void => {
     countedBytes += keyValueBytes(kv) + valueBytes;
     if (countedBytes > MAX_RANGE_BYTES) throw responseTooLarge(MAX_RANGE_BYTES);
@@ -67,6 +70,7 @@ function* scanAndSend(context: ServiceContext, request: pb.RangeRequest, call: S
     return sent;
   };
   try {
+    // The first scan sends nothing. It only calls `measure`, which adds up `byteLength`.
     const response = withHeader(context, toResponse(yield* eachChunk(first, () => undefined)));
     yield* enclose(output, response, byteLength, () => eachChunk(second, sendAndRelease));
   } finally {

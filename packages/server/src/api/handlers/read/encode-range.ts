@@ -48,7 +48,9 @@ export function headerOnlyLength({ clusterId, memberId, revision, raftTerm }: pb
   return fieldLength(idLength(clusterId) + idLength(memberId) + numberLength(revision) + numberLength(raftTerm));
 }
 
+/** Returns the size of an ID field: a tag byte and a varint of 7 bits per byte. A random ID nearly always has over 56 bits. */
 function idLength(id: bigint): number {
+  // From 2^56 the varint has 9 bytes, and from 2^63 it has 10.
   if (id >= 0x100_0000_0000_0000n) return id >= 0x8000_0000_0000_0000n ? 11 : 10;
   return id === 0n ? 0 : 1 + Math.ceil(id.toString(2).length / 7);
 }

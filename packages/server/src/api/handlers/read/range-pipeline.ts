@@ -31,8 +31,13 @@ const MAX_ENCODED_BYTES = 4 << 20;
 /** A caller in this process decodes its values on the same event loop, which takes longer than encoding them would. */
 const LOCAL_COST_FACTOR = 4;
 
+/** The three thresholds of `isFasterStreamed`: the bytes read so far, the mean size of a pair, and the expected size of the response. */
+const STREAM_AFTER_BYTES = 1 << 20;
+const STREAM_PAIR_BYTES = 2 << 10;
+const STREAM_RESPONSE_BYTES = 8 << 20;
+
 const NO_HINTS: RangeHints = {};
-/** The length of a queue's folder, and the name of a group in hexadecimal. */
+/** The `job-group` hint: the length of a job queue's key prefix, a comma, and the name of a group of jobs in hexadecimal. */
 const JOB_GROUP = /^(\d{1,4}),((?:[0-9a-f]{2})+)$/;
 
 /** A range response as an object, as bytes that are already encoded, or as a stream of chunks. */
@@ -55,7 +60,7 @@ export class RangePipeline {
   serve(request: pb.RangeRequest, call: ServerCall): RangeReply | Promise<RangeReply> {
     if (request.rangeEnd.length === 0) return this.#admit('point', request, call, this.#readAndEncode);
     if (!this.#admission.reads.isBehindLargeScans(call)) return this.#admit('scan', request, call, this.#readAndEncode);
-    // A short list joins the gets.
+    // The scan would wait behind large ones of the same sender. If it is short, it is admitted as a point read instead.
     return this.#admission
       .runAsync(this.#context.store.reads.isShort(request), call)
       .then((isShort) => this.#admit(isShort ? 'point' : 'scan', request, call, this.#readLater));
@@ -72,7 +77,7 @@ export class RangePipeline {
 
   readonly #readAndEncode: Read<pb.RangeRequest, RangeReply> = (request, call, memory) => {
     const isScan = request.rangeEnd.length > 0;
-    // Only a response that is sent on a connection is certain to be encoded.
+    // An arena's values are valid only until they are encoded, and only a response that is sent on a connection is certain to be.
     const arena = call.isOnConnection === true ? new ValueArena() : undefined;
     if (isScan && arena !== undefined)
       return isInKeyOrder(request) ? this.#bufferOrStream(request, call, memory, arena) : this.#readWhole(request, call, memory, arena);
@@ -87,6 +92,7 @@ export class RangePipeline {
     return this.#readAndEncode(request, call, memory);
   };
 
+  /** Reads a range in key order into memory. If `hasRoom` stops that with StoreLimitError, starts over and streams the range. */
   async #bufferOrStream(request: pb.RangeRequest, call: ServerCall, memory: ReadMemory, arena: ValueArena): Promise<RangeReply> {
     const hasRoom: RoomCheck = (bytes, count) => memory.tryReserve(heapBytesOf(bytes, count)) && !isFasterStreamed(request, bytes, count);
     try {
@@ -99,6 +105,7 @@ export class RangePipeline {
     }
   }
 
+  /** Reads a range in any other order, which needs all pairs at once and so cannot be streamed from the store. */
   async #readWhole(request: pb.RangeRequest, call: ServerCall, memory: ReadMemory, arena: ValueArena): Promise<RangeReply> {
     let readBytes = 0;
     const hasRoom: RoomCheck = (bytes, count) => memory.grow(heapBytesOf((readBytes = bytes), count));
@@ -154,11 +161,12 @@ export class RangePipeline {
     }
     const { kvs } = response;
     const cost = encodingCost(kvs);
-    // A response with too many pairs to have a cost has reported its size while it was read.
+    // The cost is Infinity for very many pairs. Such a response has reserved its memory while it was read.
     if (cost !== Infinity) memory.reserve(cost);
     const isOneStep = kvs.length < 2 || isSmall(kvs);
     if (!isOneStep) return this.#encodeInSteps(response, call, arena);
     const admitted = this.#admission.admitResponse(response, cost, call);
+    // The transport encodes a small response itself. Values in the arena are encoded here, so that the arena can be released.
     if (arena?.isEmpty !== false) return admitted;
     return admitted instanceof Promise
       ? admitted.then(() => this.#encodeInSteps(response, call, arena))
@@ -173,7 +181,7 @@ export class RangePipeline {
   }
 }
 
-/** A malformed hint is ignored. */
+/** Parses the metadata with which a client waives work that it does not need (`RangeHints`). A malformed hint is ignored. */
 function hintsOf({ limit }: pb.RangeRequest, { metadata }: ServerCall): RangeHints {
   if (limit <= 0 || metadata.get('count') !== 'none') return NO_HINTS;
   const text = metadata.get('key-contains');
@@ -191,5 +199,5 @@ function hintsOf({ limit }: pb.RangeRequest, { metadata }: ServerCall): RangeHin
  */
 function isFasterStreamed({ limit }: pb.RangeRequest, bytes: number, count: number): boolean {
   const pairBytes = bytes / count;
-  return bytes >= 1 << 20 && pairBytes >= 2 << 10 && Math.max(count, limit) * pairBytes >= 8 << 20;
+  return bytes >= STREAM_AFTER_BYTES && pairBytes >= STREAM_PAIR_BYTES && Math.max(count, limit) * pairBytes >= STREAM_RESPONSE_BYTES;
 }

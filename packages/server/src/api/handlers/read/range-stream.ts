@@ -26,6 +26,7 @@ interface Message {
   readonly isLast: boolean;
 }
 
+/** `readChunks` reads the range, `nextMessage` encodes one chunk of it in time slices, and this loop sends as fast as the client reads. */
 export async function streamRange(context: ServiceContext, request: pb.RangeRequest, call: RangeStream): Promise<void> {
   const { admission, store } = context;
   const arena = new ValueArena();
@@ -34,6 +35,7 @@ export async function streamRange(context: ServiceContext, request: pb.RangeRequ
     admission.run(nextMessage(context, (chunks ??= readChunks(context, request, call, memory, arena)), call, arena), call);
   const start = async (_request: unknown, _call: unknown, memory: ReadMemory) => ({ memory, first: await readNext(memory) });
   try {
+    // `start` serves both an immediate and a queued read, because `readChunks` authorizes the call in either case.
     const { memory, first } = await admission.reads.admit('stream', request, call, start, start, store.reads.waitForRange(request));
     for (let message = first; ; message = await readNext(memory)) {
       const isWritable = call.send(message.encoded);
@@ -45,6 +47,7 @@ export async function streamRange(context: ServiceContext, request: pb.RangeRequ
   }
 }
 
+/** Runs `chunks` up to its next chunk, passing on its other steps to the scheduler, and encodes that chunk. */
 function* nextMessage(context: ServiceContext, chunks: Chunks, { memory }: RangeStream, arena: ValueArena): Steps<Message> {
   let step = chunks.next();
   for (; step.done !== true && !Array.isArray(step.value); step = chunks.next()) yield step.value;
@@ -69,12 +72,14 @@ function* readChunks(context: ServiceContext, request: pb.RangeRequest, call: Ra
   // Any other order needs the whole range at once.
   const { steps, toResponse } = store.reads.rangeSteps(request, growIn(memory));
   const response = toResponse(yield* steps);
-  let [from, bytes] = [0, 0];
+  let from = 0;
+  let bytes = 0;
   for (const [i, { key, value }] of response.kvs.entries()) {
     const size = key.length + value.length;
     if (i > from && bytes + size > chunkBytes) {
       yield response.kvs.slice(from, i);
-      [from, bytes] = [i, 0];
+      from = i;
+      bytes = 0;
     }
     bytes += size;
   }

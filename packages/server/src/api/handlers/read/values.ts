@@ -1,4 +1,5 @@
-// `Keys.Values`. It stands in for a transaction of gets, so it is admitted as one, and its memory is accounted for alike.
+// `Keys.Values`, which reads the values of many keys in one call. It stands in for a transaction of gets, so it is admitted as one,
+// and its memory is accounted for alike.
 import type { ServerCall } from '@distrokv/grpc';
 import type { keyspb } from '@distrokv/proto';
 import { type Read, growIn } from '../../../admission/read-queue.ts';
@@ -17,6 +18,7 @@ export function valuesHandler(context: ServiceContext): Handler {
     memory.reserve(packed.values.length);
     return { header: atStart, ...packed };
   };
+  // A read that has waited for its turn is authorized again, against the state that it reads.
   const readLater: typeof read = (request, call, memory) => {
     authorize(context, keysRows.values, request, call);
     return read(request, call, memory);

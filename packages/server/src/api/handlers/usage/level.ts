@@ -1,4 +1,5 @@
-// Validates the fields that the Prefixes and Traffic requests share.
+// Validates the fields that the Prefixes and Traffic requests share. Both report on one level of folders: the keys under `prefix`,
+// grouped up to the next `delimiter`, in at most `limit` rows.
 import { GrpcError } from '@distrokv/grpc';
 import type { FolderLevel } from '@distrokv/mvcc';
 

@@ -34,13 +34,14 @@ type Sources = Pick<ServiceContext, 'engine' | 'env' | 'store'>;
 
 const measurements = new WeakMap<object, Measurement>();
 
-/** Rejects if the store cannot be read. */
+/** Divides the size of the store in the ratio of live data to history that a measurement finds. Rejects if the store cannot be read. */
 export async function storageUsage(sources: Sources): Promise<StorageUsage> {
   const { engine, store } = sources;
   const { total } = await recentUsage(sources);
   const liveShare = total.historyBytes === 0 ? 1 : total.liveBytes / (total.liveBytes + total.historyBytes);
+  // The keys and values in the SSTables and the memtables, including compacted versions.
   const rawBytes = engine.tree().tables.reduce((sum, table) => sum + table.keyBytes + table.valueBytes, engine.stats().memtableBytes);
-  // The measurement skips compacted versions. They are the part of the store that the live keys cannot account for.
+  // The measurement skips compacted versions, so `liveShare` can be too high. It is capped by the most that the live keys could take.
   const maxLiveBytes = store.state.compactRevision > 0 ? total.liveBytes + total.keys * MAX_KEY_OVERHEAD_BYTES : Infinity;
   const { sizeBytes } = store;
   const liveBytes = Math.round(sizeBytes * Math.min(liveShare, maxLiveBytes / Math.max(1, rawBytes)));

@@ -15,11 +15,14 @@ export function trafficReport(samples: readonly TrafficSample[], request: pb.Tra
   for (const { event, weight } of samples) {
     const { key } = event;
     if (user !== '' && event.user !== user) continue;
+    // Skip a sample whose key does not begin with the prefix.
     if (!equalRanges(key ?? EMPTY, 0, Math.min(key?.length ?? 0, prefix.length), prefix, 0, prefix.length)) continue;
-    const [requests, bytes] = [event.requests * weight, event.bytes * weight];
+    const requests = event.requests * weight;
+    const bytes = event.bytes * weight;
     const counts = event.isWrite
       ? { reads: 0, writes: requests, readBytes: 0, writeBytes: bytes }
       : { reads: requests, writes: 0, readBytes: bytes, writeBytes: 0 };
+    // A client is a user. Only an anonymous one is told apart by its host, or on request by its connection.
     const address = event.user !== '' ? '' : byConnection ? event.peer : hostnameOf(event.peer);
     tables.addClient({ user: event.user, address, counts });
     if (key !== undefined) tables.addPrefix({ prefix: key.subarray(0, folderLength(key, request) || prefix.length), counts });
@@ -59,7 +62,8 @@ class TrafficTables {
   }
 
   toResponse(limit: number): pb.TrafficResponse {
-    const [clients, prefixes] = [this.#clients.busiest(limit), this.#prefixes.busiest(limit)];
+    const clients = this.#clients.busiest(limit);
+    const prefixes = this.#prefixes.busiest(limit);
     return pb.TrafficResponse.create({
       windowMs: TRAFFIC_WINDOW_MS,
       clients,

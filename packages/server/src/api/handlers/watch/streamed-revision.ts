@@ -1,5 +1,8 @@
 // Produces the responses of one watcher for a revision that is too large to hold, a chunk at a time. They are one gRPC
 // message, or fragments if the watcher accepts them.
+//
+// The store divides the events into parts, and reads one part at a time. There are two ways to take the output: `next` returns
+// consecutive chunks of framed gRPC messages, and `part` returns the unframed pieces of a single message by their index.
 import type { Prefetch, RevisionPart, StreamableRevision } from '@distrokv/mvcc';
 
 /** The compression flag and the length that precede a gRPC message. */
@@ -12,12 +15,14 @@ export class StreamedRevision {
   readonly events: StreamableRevision;
   readonly #fragmentBytes: number;
   readonly #fieldsOf: FieldsOf;
-  /** The next part, the bytes of it that have been produced, and the part with which the next message begins. */
+  /** The index of the part that `next` is producing. */
   #part = 0;
+  /** The bytes of that part that have been produced. */
   #offset = 0;
+  /** The index of the first part after the current message. */
   #messageEnd = 0;
 
-  /** A fragment stays below `fragmentBytes`, unless it is a single part. */
+  /** A fragment stays below `fragmentBytes`, unless it is a single part. It is Infinity if the watcher accepts no fragments. */
   constructor(events: StreamableRevision, fragmentBytes: number, fieldsOf: FieldsOf) {
     this.events = events;
     this.#fragmentBytes = fragmentBytes;
@@ -33,7 +38,7 @@ export class StreamedRevision {
     return this.#fragmentBytes === Infinity && this.events.parts.length > 1;
   }
 
-  /** Loads what `part(index)` reads, or without an index, what `next` reads. */
+  /** Loads what `part(index)` reads, or without an index, what `next` reads. As in `part`, the events begin at index 1. */
   prefetch(index: number = this.#part + 1): Prefetch {
     const part = this.events.parts[index - 1];
     return part && this.events.prefetch(part);
@@ -55,6 +60,7 @@ export class StreamedRevision {
     return chunk.length === encoded.length ? encoded : new Uint8Array(chunk);
   }
 
+  /** Chooses the parts of the next message, and returns its gRPC prefix and its fields other than the events. */
   #beginMessage(): Uint8Array {
     const { parts } = this.events;
     let bytes = 0;

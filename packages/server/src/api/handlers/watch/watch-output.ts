@@ -1,7 +1,8 @@
 // The output of one watch stream. All responses pass through it in order, and it tells the stream when to stop producing.
 //
-// While its connection is blocked, it queues up to `watchQueueBytes`, as far as its sender has memory for that
-// (`admission/unsent-events.ts`). Without such memory, it takes a small batch whenever all before it has left.
+// While the connection is blocked, the output queues up to `watchQueueBytes`, provided that the sender has not used up its share of
+// the memory for unsent events (`admission/unsent-events.ts`). Beyond that share, the output accepts one small batch at a time,
+// and only after everything before it has left the member.
 //
 // A large revision is read from the history as the client takes it, and the responses behind it wait.
 import type { Timer, Timers } from '@distrokv/env';
@@ -32,6 +33,7 @@ export interface WatchOutputOptions {
 
 export class WatchOutput implements Output, Waiter {
   sender: Sender;
+  /** The stream adds its responses here. They are encoded and passed to `#emit` when it is flushed. */
   readonly fanOut: FanOut<pb.WatchResponse>;
   readonly #options: WatchOutputOptions;
   /** The messages that wait for the connection to become writable. It is empty unless `#isBlocked` is true. */
@@ -50,10 +52,12 @@ export class WatchOutput implements Output, Waiter {
     this.fanOut = new FanOut({ emit: (messages) => this.#emit(messages), memory: options.call.memory, copies: options.copies });
   }
 
+  /** Whether the sender is within its share of the memory for unsent events. */
   get hasMemory(): boolean {
     return this.sender.events.roomBytes > 0;
   }
 
+  /** Whether the stream may produce more responses now. */
   get hasRoom(): boolean {
     if (this.#streamed !== undefined) return false;
     if (this.hasMemory) return !this.#isBlocked || this.#queuedBytes + this.fanOut.pendingBytes < this.#options.maxQueuedBytes;
@@ -79,6 +83,7 @@ export class WatchOutput implements Output, Waiter {
     this.#options.unsent.wait(this);
   }
 
+  /** Called periodically after `waitForRoom`. Returns false if the stream must go on waiting. */
   resume(): boolean {
     if (this.#isClosed) return true;
     if (!this.hasRoom) return false;
@@ -123,6 +128,7 @@ export class WatchOutput implements Output, Waiter {
     for (const revision of this.#streamed ?? []) this.#release(revision);
   }
 
+  /** Charges the sender for bytes until they have left. The connection is registered too, so that its own backlog is measured. */
   #count({ length }: Uint8Array): void {
     const { call, unsent } = this.#options;
     unsent.countSent(this.sender.events, this, length);
@@ -176,7 +182,7 @@ export class WatchOutput implements Output, Waiter {
 
   *#streamSteps(revision: StreamedRevision): Steps<void> {
     const { sendParts } = this.#options.call;
-    // The caller may be in the middle of the queue.
+    // The caller may be `#drain`, in the middle of the queue, and must finish before these steps call it again.
     yield Promise.resolve();
     if (sendParts !== undefined && revision.isOneLongMessage) yield sendParts(this.#partsOf(revision));
     else yield* this.#sendChunks(revision);
@@ -184,7 +190,7 @@ export class WatchOutput implements Output, Waiter {
     this.#drain();
   }
 
-  /** The gateway would otherwise assemble the whole message before it transcodes it. */
+  /** Lets the JSON gateway read the message part by part. It would otherwise assemble the whole message before it transcodes it. */
   #partsOf(revision: StreamedRevision): MessageParts {
     const { byteLength, parts } = revision.events;
     const read = (index: number): Promise<Uint8Array> => this.#options.run(this.#readPart(revision, index));
@@ -203,7 +209,7 @@ export class WatchOutput implements Output, Waiter {
     const { call, unsent, timers } = this.#options;
     const maySend = (): boolean => this.#isClosed || this.hasMemory || this.#hasLeft;
     while (!revision.isDone) {
-      // A socket that has room takes the last chunk at the end of this event.
+      // A socket that has room takes the previous chunk at the end of this event, so yield once before starting a longer wait.
       if (!maySend()) yield timers.yield();
       if (!maySend())
         yield new Promise<void>((resolve) =>
