@@ -41,6 +41,7 @@ export function checkRanges(database: object): object {
   for (const method of ['clear', 'iterator', 'keys', 'values'] as const) {
     const unchecked = db[method].bind(db);
     const checked: RangeMethod = (options) => unchecked(checkRange(db, method, options));
+    // `clear` returns a promise, so a failed check must reject instead of throwing.
     db[method] = method === 'clear' ? async (options) => checked(options) : checked;
   }
   const sublevel = db.sublevel.bind(db);
@@ -48,7 +49,10 @@ export function checkRanges(database: object): object {
   return database;
 }
 
-/** Returns the options without their undefined bounds, which a read takes for open ends. */
+/**
+ * Throws a TypeError for options that would select the wrong keys. A read takes an undefined bound for an open end, so the returned
+ * copy omits that bound. `clear` refuses it, because it would delete more than the caller may have meant.
+ */
 function checkRange(db: Database, method: string, options: Options | null | undefined): Options | undefined {
   if (options === undefined || (options === null && method !== 'clear')) return undefined;
   checkArgument(`${method}: the options`, options, is.record);
@@ -64,5 +68,5 @@ function checkRange(db: Database, method: string, options: Options | null | unde
   return range;
 }
 
-/** abstract-level takes anything else for no limit. */
+/** abstract-level treats a `limit` that is not an integer as no limit at all. */
 const LIMIT = is.optional(is.accepting('an integer', (value) => Number.isInteger(value) || value === Infinity));

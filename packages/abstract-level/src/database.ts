@@ -279,6 +279,8 @@ export class DistroLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     try {
       for (let step; step !== false;) {
         const batch = engine.batch();
+        // A step is true at a key and false at the end. It is a promise while the iterator waits for the disk, and undefined after it
+        // has skipped many invisible entries.
         while (batch.count < CLEAR_BATCH_KEYS && (step = iterator.advance()) !== false) {
           if (step === true) batch.delete(keyspace, iterator.key);
           else await (step ?? this.#env.timers.yield());

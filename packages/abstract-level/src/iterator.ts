@@ -29,6 +29,7 @@ export class DistroIterator<Database, K, V> extends AbstractIterator<Database, K
     this.#keyspace = keyspace;
     this.#env = env;
     this.#options = options;
+    // A `patient` iterator does not block the event loop while it reads from the disk.
     this.#range = { ...rangeOf(options), keysOnly: !options.values, patient: true };
     // Without an explicit snapshot, the iterator must see the store as of now, so it is opened at once. With one, it is
     // opened lazily, because abstract-level does not check that the snapshot is still open until the first read.
@@ -45,6 +46,8 @@ export class DistroIterator<Database, K, V> extends AbstractIterator<Database, K
     const { keys, values } = this.#options;
     const source = this.#source;
     for (let budgetBytes = SLICE_BYTES; rows.length < size;) {
+      // The step is true at an entry and false at the end. It is a promise while the iterator waits for the disk, and undefined after
+      // it has skipped many invisible entries.
       const step = source.advance();
       if (step === false) break;
       if (step === true) {
