@@ -1,6 +1,11 @@
 // Substring search over bytes in linear time (Knuth, Morris and Pratt, "Fast Pattern Matching in Strings", 1977).
 import { equalBytes, fromUtf8, utf8 } from './bytes.ts';
 
+const UPPER_A = 0x41;
+const UPPER_Z = 0x5a;
+const TO_LOWER_CASE = 0x20;
+
+/** A pattern that is prepared once, and can then be searched for in any number of byte arrays. */
 export class ByteSearch {
   readonly #pattern: Uint8Array;
   /**
@@ -14,9 +19,12 @@ export class ByteSearch {
 
   constructor(bytes: Uint8Array, ignoreCase = false) {
     const text = ignoreCase ? fromUtf8(bytes) : '';
+    // The regex finds a cased letter outside ASCII. The round trip checks that the pattern is valid UTF-8.
     this.#foldsText = /(?!\p{ASCII})\p{Cased}/u.test(text) && equalBytes(utf8(text), bytes);
     const pattern = this.#foldsText ? upperCase(bytes) : bytes;
-    this.#caseFold = Uint8Array.from({ length: 256 }, (_, byte) => (ignoreCase && byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte));
+    this.#caseFold = Uint8Array.from({ length: 256 }, (_, byte) =>
+      ignoreCase && byte >= UPPER_A && byte <= UPPER_Z ? byte + TO_LOWER_CASE : byte,
+    );
     this.#pattern = pattern.map((byte) => this.#caseFold[byte] as number);
     this.#prefixTable = new Uint32Array(pattern.length);
     for (let at = 1, matched = 0; at < pattern.length; at++) {
@@ -49,7 +57,7 @@ export class ByteSearch {
   }
 }
 
-/** The lower case would not do, because that of a Greek sigma depends on its neighbors. */
+/** Folds text to upper case. Lower case would not do, because the lower case of a Greek sigma depends on its place in the word. */
 function upperCase(bytes: Uint8Array): Uint8Array {
   return utf8(fromUtf8(bytes).toUpperCase());
 }

@@ -20,7 +20,10 @@ function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return value.constructor === Object || ['object', 'Module'].includes(typeNameOf(value));
 }
 
-/** Returns what is wrong with `options`, whose valid names are those of `names`. A name with `true` has its check in `shared`, if any. */
+/**
+ * Returns what is wrong with `options`, or undefined. `names` maps each valid option to its check. An option that maps to `true` takes
+ * its check from `shared`, and is not checked if `shared` has none.
+ */
 export function problemOfOptions(
   options: unknown,
   names: Readonly<Record<string, Check | true>>,
@@ -63,7 +66,10 @@ interface Combinators {
   readonly optional: (check: Check) => Check;
   readonly oneOf: (...choices: readonly string[]) => Check;
   readonly arrayOf: (check: Check) => Check;
-  /** For an option that selects some records. Taking `undefined` for its absence would select those of everybody. */
+  /**
+   * Checks an option that narrows a selection, such as a prefix. It refuses an explicit `undefined`, which would otherwise select all
+   * records.
+   */
   readonly selector: (check?: Check) => Check;
 }
 

@@ -30,6 +30,7 @@ export function escapeCodePoint(character: string): string {
 export function* escapedCharacters(bytes: Uint8Array): Generator<string> {
   for (let at = 0; at < bytes.length;) {
     const lead = bytes[at] as number;
+    // The lead byte of a UTF-8 sequence gives its length. Each continuation byte has the form 10xxxxxx.
     const length = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
     // Binary values can have millions of invalid bytes. Checking the next byte rejects most of them without decoding.
     const character = length > 1 && ((bytes[at + 1] ?? 0) & 0xc0) === 0x80 ? decoded(bytes.subarray(at, at + length)) : undefined;
@@ -38,6 +39,7 @@ export function* escapedCharacters(bytes: Uint8Array): Generator<string> {
   }
 }
 
+/** Returns undefined for invalid UTF-8. The round trip tells a real U+FFFD from one that the decoder has substituted. */
 function decoded(bytes: Uint8Array): string | undefined {
   const text = fromUtf8(bytes);
   return !text.includes('\ufffd') || equalBytes(utf8(text), bytes) ? text : undefined;

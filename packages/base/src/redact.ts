@@ -5,7 +5,8 @@
 export function redactUrl(text: string): string {
   const [scheme = ''] = /^\s*[a-z][a-z0-9+.-]*:\/\//i.exec(text) ?? [];
   const rest = text.slice(scheme.length);
-  const [at, query] = [rest.lastIndexOf('@'), rest.search(/[?#]/)];
+  const at = rest.lastIndexOf('@');
+  const query = rest.search(/[?#]/);
   // Either the password contains `?` or the query contains `@`. No part is known to be safe.
   if (query >= 0 && query < at) return `${scheme}***`;
   return scheme + (at < 0 ? '' : '***@') + rest.slice(at + 1).replace(/([?#]).*/s, '$1***');
@@ -19,6 +20,7 @@ export function redactUrl(text: string): string {
 export function hasUrlCredentials(list: string): boolean {
   return list.split(',').some((part) => {
     const at = part.lastIndexOf('@');
+    // The first regex finds a Unix socket. The second finds `=SCHEME://` after the `@`, which is then part of a name.
     return at >= 0 && !/(?:^|=)\s*unixs?:/.test(part) && !/=\s*[a-z]+:\/\//i.test(part.slice(at));
   });
 }

@@ -11,7 +11,10 @@ export function isEarlierRelease(release: string, other: string): boolean {
   return release !== other && sortKey(release) < sortKey(other);
 }
 
-/** Pads the numbers, and makes a final release sort after its prereleases. */
+/**
+ * Returns a string that sorts like the release. Padding makes the numbers sort numerically. The final `~` sorts after `-`, which puts
+ * "1.2.3" after "1.2.3-rc.1".
+ */
 function sortKey(release: string): string {
   return release && `${release.replace(/\d+/g, (digits) => digits.padStart(10, '0'))}~`;
 }

@@ -2,13 +2,14 @@
 // more than the rest of a read or of decoding a message. Short arrays are therefore carved from a shared slab, as Node
 // does for small Buffers. The drawback is also the same: a long-lived one keeps its whole 8 KiB slab alive.
 //
-// A transfer of the buffer would empty every array of the slab, so it is forbidden, as it is for Node's pool. The typed API and
-// the client hand out no array of a slab. The storage engine does, because a read takes little longer than the allocation.
+// Transferring a slab's buffer to another thread would empty every array in it, so the buffer is marked as untransferable, as
+// Node's pool is. The typed API and the client never give an application an array from a slab. The storage engine does, because
+// allocating a separate array would take almost as long as the read itself.
 import { copyRange } from './byte-ranges.ts';
 import { untransferable } from './untransferable.ts';
 
 const SLAB_BYTES = 8 << 10;
-/** Larger arrays get their own allocation. */
+/** An array that is larger than a quarter of a slab gets its own allocation. */
 const LARGE_BYTES = SLAB_BYTES >>> 2;
 /** V8 allocates typed arrays up to this length on its own heap. */
 export const ON_HEAP_BYTES = 64;

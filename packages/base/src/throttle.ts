@@ -4,7 +4,7 @@
 export class Throttle {
   readonly #intervalMs: number;
   readonly #maxKeys: number;
-  /** In the order of their last admission. */
+  /** When each key was last admitted, and how many of its messages were dropped since. The oldest admission comes first. */
   readonly #admitted = new Map<string, { readonly atMs: number; suppressed: number }>();
 
   /** At most `maxKeys` keys are remembered, and admitted per interval. Set it if a client can choose the keys. */
@@ -21,6 +21,7 @@ export class Throttle {
       return undefined;
     }
     this.#admitted.delete(key);
+    // Make room by evicting keys whose interval has passed. If even the oldest key is still within its interval, drop the message.
     for (const [oldest, { atMs }] of this.#admitted) {
       if (this.#admitted.size < this.#maxKeys) break;
       if (nowMs - atMs < this.#intervalMs) return undefined;

@@ -47,14 +47,14 @@ export function tupleTypeOf(part: Part): TupleType {
 export function tupleTypesIn(bytes: Uint8Array, offset: number): TupleType[] {
   const types: TupleType[] = [];
   try {
-    // In the entry of an index, a zero follows the tuple.
+    // The key of an index entry continues after the tuple with a zero byte, which is no type code.
     for (let next = offset; (bytes[next] ?? 0) !== 0;) {
       const { part, end } = readPart(bytes, bytes[next] as number, next + 1);
       types.push(tupleTypeOf(part));
       next = end;
     }
   } catch {
-    // Another program has written this key.
+    // The rest is not a tuple, so another program must have written this key.
   }
   return types;
 }
@@ -73,6 +73,7 @@ export function writeTuple(parts: readonly Part[]): number[] {
   return out;
 }
 
+/** Copies ASCII directly. At the first zero or non-ASCII character, it starts over with UTF-8 encoding and escaping. */
 function writeText(out: number[], part: string): void {
   const start = out.length;
   out.push(TEXT);
@@ -106,6 +107,7 @@ function writeDouble(out: number[], value: number): void {
   for (let i = 0; i < 8; i++) out.push(double.getUint8(i) ^ (value < 0 ? 0xff : i === 0 ? 0x80 : 0));
 }
 
+/** Writes the magnitude in big-endian order. The bytes of a negative integer are inverted, so that a larger magnitude sorts first. */
 function writeInteger(out: number[], value: bigint): void {
   const digits = value === 0n ? '' : (value < 0n ? -value : value).toString(16);
   const length = Math.ceil(digits.length / 2);
@@ -135,7 +137,7 @@ export function readTuple(bytes: Uint8Array): Part[] {
 /** Returns the offset after the part at `offset`, without decoding a string or a number. */
 export function skipTuplePart(bytes: Uint8Array, offset: number): number {
   const code = bytes[offset] as number;
-  if (code === DOUBLE) return offset + 9;
+  if (code === DOUBLE) return offset + 9; // The type code and eight bytes.
   if (code !== TEXT && code !== BYTES) return readPart(bytes, code, offset + 1).end;
   let end = offset + 1;
   while (end < bytes.length && (bytes[end] !== 0 || bytes[end + 1] === 0xff)) end++;
