@@ -1,4 +1,5 @@
-// The environment of the commands that work on files. It names a hung file operation, and keeps one from blocking a stop.
+// The `Env` of the commands that work on files. A `FileWatch` times each of its file operations, so that the command can report one
+// that hangs, and can exit on request without waiting for it.
 import { type Env, FileWatch, type Patience, createNodeEnv, describeHang, withFsError } from '@distrokv/env';
 import type { Host } from './host.ts';
 import { formatSize } from './output/format.ts';
@@ -6,7 +7,7 @@ import { formatSize } from './output/format.ts';
 /** After a stop request, one file operation may take this long. Supervisors usually wait for 30 s before they kill. */
 export const STOP_PATIENCE: Patience = { waitMs: 20_000, hungMs: 20_000 };
 const PROGRESS_MS = 10_000;
-/** A small job on a busy machine stays silent, because scripts take any output for a problem. */
+/** Progress is reported only after this many bytes, or after `QUIET_MS`, because scripts take any output for a problem. */
 const QUIET_BYTES = 256 << 20;
 const QUIET_MS = 120_000;
 
@@ -30,7 +31,7 @@ export function commandEnv(host: Host): Env {
   return processWatch().env;
 }
 
-/** Treats a call of node:fs for which `Env` has no method like the others: it is watched, and fails with FsError. */
+/** Wraps a direct call of node:fs so that it behaves like a method of `Env`: it is watched for hangs, and fails with FsError. */
 export function watchCall<T>(host: Host, operation: string, path: string, call: Promise<T>): Promise<T> {
   FileWatch.adopt(commandEnv(host).fs, { operation, path, ms: 0 }, call);
   return withFsError(call, operation, path);
@@ -51,8 +52,9 @@ export async function exitIfHung(host: Host): Promise<void> {
 }
 
 interface ReportOptions {
-  /** Can end the line of a progress bar. */
+  /** Called before each report, so that the caller can end the line of a progress bar. */
   readonly beforeLine?: () => void;
+  /** The watch whose reads and writes are reported. The default is that of the process. */
   readonly of?: FileWatch;
 }
 

@@ -1,5 +1,9 @@
 // Lists every top-level command under its heading in `--help`, with the function that registers it and with
 // what `--data-dir` means for it.
+//
+// `--data-dir` makes a client command open an embedded store instead of calling a server. Its rule says what the command may do to that
+// store: `only-reads`; `keeps-level`, which writes nothing that would keep an older release from opening it; `may-raise-level`, whose
+// writes may need a newer feature level; or `may-create`. With `none`, the command does not get that flag.
 import { assert } from '@distrokv/base';
 import type { Command } from 'commander';
 import { etcdApiVersion, version } from 'distrokv/internal/version';
@@ -37,12 +41,14 @@ interface Group {
 
 export const OTHER_HEADING = 'Other commands:';
 
+/** The subcommands `get`, `list` and `status` only read. All others have the given `use`. */
 function readsOr(use: StoreUse): DataDirRule {
   return (command) => (['get', 'list', 'status'].includes(command.name()) ? 'only-reads' : use);
 }
 
 const administers = readsOr('may-raise-level');
 
+/** Only the subcommand `name` gets the flag. */
 function forSubcommand(name: string, use: StoreUse): DataDirRule {
   return (command) => (command.name() === name ? use : 'none');
 }

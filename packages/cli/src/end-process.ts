@@ -6,9 +6,12 @@ import { isStalled } from './command-env.ts';
 import { execve } from './runtime/runtime-flags.ts';
 
 const POLL_MS = 20;
-const POLLS = 150;
+const MAX_POLLS = 150;
+/** The names under which Node lists its pending file operations and DNS lookups. */
+const FILE_REQUEST = /^(FSReq|CloseReq)/;
+const DNS_REQUEST = /^GetAddrInfoReq/;
 
-/** Other runtimes than Node may lack the function. */
+/** Whether a request of this kind is pending. Runtimes other than Node may be unable to tell. */
 function hasRequests(kind: RegExp): boolean {
   const { getActiveResourcesInfo } = process as { getActiveResourcesInfo?: () => string[] };
   return getActiveResourcesInfo?.().some((name) => kind.test(name)) === true;
@@ -16,8 +19,8 @@ function hasRequests(kind: RegExp): boolean {
 
 /** Exits with `code`. If file operations go on for 3 s, dies of a signal instead: SIGTERM, or SIGKILL after a failure. */
 export async function endProcess(code: number): Promise<never> {
-  for (let polls = 0; hasRequests(/^(FSReq|CloseReq)/) || isStalled(); polls++) {
-    if (polls === POLLS) {
+  for (let polls = 0; hasRequests(FILE_REQUEST) || isStalled(); polls++) {
+    if (polls === MAX_POLLS) {
       process.stderr.write('Warning: ending with a signal, because a file operation or a thread has not returned: check the disks\n');
       process.removeAllListeners('SIGTERM');
       // The first process of a container ignores this, and has to wait for its runtime to kill it.
@@ -26,7 +29,7 @@ export async function endProcess(code: number): Promise<never> {
     }
     await sleep(POLL_MS);
   }
-  if (hasRequests(/^GetAddrInfoReq/)) abandonLookups(code);
+  if (hasRequests(DNS_REQUEST)) abandonLookups(code);
   process.exit(code);
 }
 
@@ -38,7 +41,8 @@ function abandonLookups(code: number): void {
   // A failed execve aborts the process.
   if ('Bun' in globalThis || 'Deno' in globalThis || !existsSync(process.execPath)) return;
   try {
-    // An ordinary exit restores this. The next program that writes to the same pipe would otherwise fail with EAGAIN.
+    // An ordinary exit makes the streams blocking again, but execve does not. The next program that writes to the same pipe would then
+    // fail with EAGAIN.
     for (const stream of [process.stdout, process.stderr])
       (stream as { _handle?: { setBlocking?(is: boolean): void } })._handle?.setBlocking?.(true);
     execve?.(process.execPath, [process.execPath, '-e', `process.exit(${code})`], { ...process.env, NODE_OPTIONS: '' });

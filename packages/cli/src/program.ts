@@ -62,7 +62,10 @@ export function createProgram(host: Host, only?: string): Command {
   return program;
 }
 
-/** A command that divides its `words` itself names them in its usage. Its options would widen the whole list. */
+/**
+ * Returns how the help lists a subcommand. A command that parses its own `words` argument is shown with its usage line, but without
+ * "[options]", which would widen the whole list.
+ */
 function subcommandTerm(command: Command): string {
   const hasWords = command.registeredArguments.some((argument) => argument.name() === 'words');
   return hasWords ? `${command.name()} ${command.usage().replace('[options] ', '')}` : new Help().subcommandTerm(command);
@@ -135,7 +138,7 @@ function formatUsageError(text: string, command: string): string {
     .trim()
     .replace(/^error: /, '')
     .replace(/\s*\n\s*/g, ' ')
-    // The value of a misspelled option may be a password: --pasword=secret, -uroot:secret.
+    // Hide the value of a misspelled option, which may be a password: --pasword=secret, -uroot:secret.
     .replace(/^(unknown option '(?:--?[\w-]+(?==)|-\w(?![\w-]*'))).+'/, "$1…'")
     .replace(/^unknown command '(.*?)'.*$/, (whole, name: string) => {
       const suggestion = command === 'distrokv' && Object.hasOwn(commandSuggestions, name) ? commandSuggestions[name] : undefined;

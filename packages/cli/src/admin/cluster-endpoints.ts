@@ -10,6 +10,7 @@ export interface ClusterFlag {
 
 /** Returns the global flags. With `--cluster`, the endpoints are replaced by the client URLs of all members. */
 export async function withClusterEndpoints(host: Host, globals: Globals, { cluster = false }: ClusterFlag): Promise<Globals> {
+  // `openStore` is set with `--data-dir`. The command then works on that one embedded store, so there are no endpoints to replace.
   if (!cluster || globals.openStore !== undefined) return globals;
   const { members } = await withClient(diagnostic(globals), 'simple', (client) => listMembers(host, client));
   const endpoints = members.flatMap(({ clientURLs }) => clientURLs);

@@ -10,7 +10,7 @@ import type { Globals } from '../client/globals.ts';
 
 type EndpointMemory = EndpointReport<Awaited<ReturnType<typeof memoryOf>>>;
 
-/** What a terminal shows for each part. Scripts and metrics have its name, which also stands for a part that is not here. */
+/** The label that a terminal shows for each part. Scripts get the name of the part instead, as does a part that has no label here. */
 const descriptions: ReadonlyMap<string, string> = new Map([
   ['process', 'Whole process (soft limit)'],
   ['heap', 'JavaScript heap'],
@@ -76,5 +76,6 @@ async function memoryTable(reports: readonly EndpointMemory[], { isTerminal, col
       [...names].map((name) => [labelOf(name), ...some.map((report) => cell(report, name))]),
     );
   const table = tableOf(reports);
+  // If the table is wider than the terminal, print one table for each endpoint.
   return table.indexOf('\n') <= columns ? table : reports.map((report) => tableOf([report])).join('');
 }

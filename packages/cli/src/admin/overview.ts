@@ -10,7 +10,10 @@ import { diagnostic } from './diagnostic.ts';
 import { storageTable } from './storage.ts';
 import { queryUsage } from './usage.ts';
 
-/** etcd reports neither its storage nor a release of DistroKV, and older versions report only their storage. */
+/**
+ * Renders both tables. A server that does not report its storage or its DistroKV release, such as etcd, is still listed in the first.
+ * The column of releases appears only if some member reports one.
+ */
 export async function overviewOf(globals: Globals, results: readonly EndpointStatus[]): Promise<string> {
   const endpoints = results.filter(({ status }) => !(status instanceof Error)).map(({ endpoint }) => endpoint);
   const { reports } = await queryUsage({ ...globals, endpoints }, storageOf);
@@ -26,7 +29,7 @@ export async function overviewOf(globals: Globals, results: readonly EndpointSta
   return renderToFit(head, rows, globals.columns ?? Infinity) + (await storageTable(reports, true));
 }
 
-/** Needs no quorum. The status is worth showing even if the member list is refused. */
+/** Maps member IDs to names, without needing a quorum. Returns undefined on failure, because the status is useful without them. */
 async function memberNames(globals: Globals): Promise<ReadonlyMap<bigint, string> | undefined> {
   try {
     const { members } = await withClient(diagnostic(globals), 'simple', (client) => client.memberList({ serializable: true }));

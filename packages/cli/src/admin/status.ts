@@ -15,12 +15,13 @@ export async function runEndpointStatus(host: Host, globals: Globals): Promise<v
     // An explicit `-w table` prints only etcdctl's table.
     const isOverview = globals.format === undefined && host.stdout.isTerminal;
     host.stdout.write(isOverview ? await (await import('./overview.ts')).overviewOf(globals, results) : format.endpointStatus(results));
+    // The feature level says which newer file and log formats a store may use. It is 0 from a server that does not report one.
     const level = Math.max(0, ...results.map(({ status }) => (status instanceof Error ? 0 : (status.featureLevel ?? 0))));
-    // Scripts take any text on standard error for a warning, and find the level in the JSON.
+    // Notes accompany only the table. Scripts take any text on standard error for a warning, and can find the level in the JSON.
     const hasNotes = level > 0 && (globals.format ?? defaultFormat(host)) === 'table';
     if (hasNotes && host.stdout.isTerminal && !isOverview)
       host.stderr.write('VERSION is the version of the etcd API that DistroKV serves.\n');
-    // Every release supports level 1, but a script may expect the line.
+    // Every release supports level 1, so a terminal omits that note. A pipe still gets it, because a script may expect the line.
     if (hasNotes && (level > 1 || !host.stdout.isTerminal))
       host.stderr.write(`Feature level reached: ${level}. A rollback needs a version that supports it.\n`);
     const notUpgraded = new Set(results.flatMap(({ status }) => (status instanceof Error ? [] : status.olderMembers)));
@@ -40,7 +41,10 @@ export async function runEndpointStatus(host: Host, globals: Globals): Promise<v
   });
 }
 
-/** If other members have responded, their warnings name a member that is catching up. */
+/**
+ * A handshake timeout may mean that the member is catching up. The advice on how to find out is omitted if other members have
+ * responded, because their warnings already name such a member.
+ */
 function describeFailure({ cause, message }: Error, haveOthersResponded: boolean): string {
   const hasNoHandshake = cause instanceof ClientError && cause.reasons.includes('handshake-timeout');
   return hasNoHandshake && !haveOthersResponded ? `${message}: ${NO_HANDSHAKE_ADVICE}` : withRemedy(message, cause);

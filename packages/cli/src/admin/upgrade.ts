@@ -60,6 +60,7 @@ export interface UpgradeOrder {
   readonly hasMixedVersions: boolean;
 }
 
+/** Decides from the members' statuses whether one of them can be stopped now, and which members are still to be restarted. */
 export function upgradeOrder(members: readonly MemberState[], isRollback = false): UpgradeOrder {
   const statuses = members.flatMap(({ status }) => status ?? []);
   const applied = Math.max(0, ...statuses.map(({ raftAppliedIndex }) => raftAppliedIndex));
@@ -77,6 +78,8 @@ export function upgradeOrder(members: readonly MemberState[], isRollback = false
   const links = problems.length > 0 ? { problems: [], warnings: [] } : checkLinks(members, hasFewVoters);
   const leader = statuses.find((status) => status.leader !== 0n)?.leader;
   const notUpgraded = new Set(statuses.flatMap(({ olderMembers }) => olderMembers));
+  // `notUpgraded` names the members that run an older version than some other member. An upgrade still has to restart those, and a
+  // rollback all the others. If it is empty, all members run the same version, and all are listed.
   const remaining = members.filter(
     ({ name, unstartedPeerUrls }) => unstartedPeerUrls === undefined && (notUpgraded.size === 0 || notUpgraded.has(name) !== isRollback),
   );
@@ -90,11 +93,15 @@ export function upgradeOrder(members: readonly MemberState[], isRollback = false
   };
 }
 
-/** Checks that whichever member stops, the others can form a majority among themselves. */
+/**
+ * Checks the links, which are the peer connections between members: whichever member stops, the others must be able to form a majority
+ * among themselves.
+ */
 function checkLinks(members: readonly MemberState[], hasFewVoters: boolean): Pick<UpgradeOrder, 'problems' | 'warnings'> {
   const links = members.map(({ name, isLearner, status }) => ({
     name,
     isVoter: !isLearner,
+    // A server that reports no feature level does not report its unreachable peers either.
     isReported: status?.featureLevel !== 0,
     cannotReach: status?.unreachablePeers ?? [],
   }));

@@ -43,7 +43,8 @@ export async function readNewPassword(host: Host, name: string, flags: NewPasswo
 
 export async function readPasswordLine(host: Host, name: string): Promise<string> {
   for await (const line of host.stdin.lines()) {
-    // In UTF-16, the line may end within its LF, whose other byte is zero.
+    // In UTF-16LE, a line feed is the bytes 0x0a 0x00, and the line was cut after the first. The added zero completes it. In UTF-8, the
+    // zero lands on a second line, which is ignored.
     const [password = ''] = textFileLines(textToBytes(line.replace(/\n$/, '\n\0')));
     return password;
   }

@@ -49,11 +49,13 @@ export async function runBackupGet(host: Host, globals: Globals, args: KeyArgume
  */
 export async function runBackupPut(host: Host, globals: Globals, args: KeyArguments, flags: KeyFlags): Promise<void> {
   const counts = await withStore(host, args, flags, ({ env }, directory, timeMs) =>
+    // Writes go through the index gate, which keeps them from bypassing the secondary indexes of a space.
     withGate(host, globals, flags, async (client, _format, gate) => {
       await using store = storeOn(client, { env, close: async () => undefined });
       await using writer = new KeyWriter(gate, store.space(EMPTY, rawBytes, rawBytes), flags.dropLeases === true);
       const range = keyRange(textToBytes(args.key), flags);
       const groups = new LiveGroups(client);
+      // The first pass writes nothing. It throws if restoring the jobs of a queue would make a group of them run out of order.
       await forEachStorePage(env, directory, range, async (kvs) => {
         for (const { key, createRevision } of kvs) await groups.check(key, createRevision);
       });
@@ -98,6 +100,7 @@ class KeyWriter implements AsyncDisposable {
     this.#dropsLeases = dropsLeases;
   }
 
+  /** Splits a page of keys into batches that each fit in one transaction. */
   async write(kvs: readonly mvccpb.KeyValue[], expiresAtMs: ExpiryLookup): Promise<void> {
     for (let from = 0; from < kvs.length;) {
       let to = from + 1;
@@ -130,6 +133,10 @@ class KeyWriter implements AsyncDisposable {
     return this.#ordered.close();
   }
 
+  /**
+   * Compares each key with the running cluster. A key that differs is written now, skipped because its lease has expired, or set aside
+   * for `finish` if the order of its creation matters.
+   */
   async #writeBatch(kvs: readonly mvccpb.KeyValue[], expiresAtMs: ExpiryLookup): Promise<void> {
     const client = this.#gate.client;
     const reads = kvs.map(({ key }): pb.RequestOp => ({ request: { case: 'requestRange', value: pb.RangeRequest.create({ key }) } }));
@@ -152,7 +159,8 @@ class KeyWriter implements AsyncDisposable {
       }
       // No server has the lease that marks a key's own expiry, so such a key counts as expired here.
       const hasExpired = expired.has(original);
-      const [existing, lease] = [current.get(hex(key)), hasExpired ? 0n : original];
+      const existing = current.get(hex(key));
+      const lease = hasExpired ? 0n : original;
       const request = pb.PutRequest.create({ key, value, lease });
       if (hasExpired && !this.#dropsLeases) this.counts.leaseEnded++;
       else if (existing === undefined && (lease !== 0n || groupOfKey(key) !== undefined))

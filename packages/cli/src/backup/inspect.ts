@@ -1,5 +1,8 @@
 // Implements `backup list` and `backup status`. Both read only object listings and timeline heads, never the backed-up
 // data.
+//
+// A timeline is the history of one incarnation of a cluster, as in PostgreSQL: base backups and the log segments that follow them. Its
+// head is a small object with its metadata, such as its members and its parent timeline.
 import { type Timeline, chooseTimeline, describeMark, formatTime, isSuperseded, listTimelines } from '@distrokv/server';
 import type { Globals } from '../client/globals.ts';
 import { parseDuration } from '../duration.ts';
@@ -14,6 +17,7 @@ export interface StatusFlags extends SourceFlags {
   readonly maxLag?: string;
 }
 
+/** A point in a timeline: a log index, with the revision and the time there. */
 type Mark = Timeline['end'];
 
 export async function runBackupList(host: Host, { format }: Globals, url: string, flags: SourceFlags): Promise<void> {
@@ -76,9 +80,10 @@ export async function runBackupStatus(host: Host, { format }: Globals, url: stri
   if (headError !== undefined) throw new CommandError('failed', headError);
   if (gaps.some(({ to }) => to > newest.index))
     throw new CommandError('failed', 'the log has a gap after the last base backup, so the newest state cannot be restored');
+  // A linked base backup is not complete yet, so a restore has to read the parent timeline in its place.
   if (bases.at(-1)?.isLinked === true && !all.some((each) => each.id === head?.parent?.id))
     throw new CommandError('failed', `timeline ${head?.parent?.id} is missing, and the newest state cannot be restored without it`);
-  // An idle leader announces how long it will leave the target alone.
+  // While nothing is written, the leader updates the head less often. It records that interval as `idleMs`, which is not lag.
   if (lagSeconds * 1000 > maxLagMs + (head?.idleMs ?? 0))
     throw new CommandError(
       'failed',

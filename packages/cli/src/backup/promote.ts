@@ -9,6 +9,7 @@ import { type BackupRestoreFlags, reportRestored } from './restore.ts';
 import { warningLogger } from './source.ts';
 
 export async function runBackupPromote(host: Host, flags: BackupRestoreFlags): Promise<void> {
+  // This first result only locates the data directory. `settingsOf` replaces it once the standby's recorded flags have been read.
   let target = newMember(flags);
   await checkOwner(host, target.member.dataDirectory);
   const logger = warningLogger(host);
@@ -27,14 +28,18 @@ export async function runBackupPromote(host: Host, flags: BackupRestoreFlags): P
   reportRestored(host, { target, restored, isJson: flags.writeOut === 'json' });
 }
 
-/** Fills in the flags with which the standby ran. Its member list does not apply to another name or address. */
+/**
+ * Takes the flags with which the standby last ran as defaults for `flags`. The recorded member list is used only if the name and the
+ * peer URLs are unchanged.
+ */
 function withRecorded(flags: RestoreFlags, recorded: Parameters<PromoteOptions['settingsOf']>[0]): RestoreFlags {
   if (recorded === undefined) {
     if (flags.name !== undefined) return flags;
     throw usage('this standby has not recorded its flags: pass --name and the other member flags of "distrokv restore --follow"');
   }
   const { member, marksCompacted } = recorded;
-  // Earlier releases recorded no `marksCompacted`. It came with every bump, and a bump of 0 was their default.
+  // Earlier releases did not record `marksCompacted`. For them, every revision bump also marked the history as compacted, and a bump of
+  // 0 was the default.
   const bumpRevision = marksCompacted === undefined && recorded.bumpRevision === 0 ? undefined : recorded.bumpRevision;
   const revisionFlags = {
     ...(bumpRevision !== undefined && { bumpRevision: String(bumpRevision) }),

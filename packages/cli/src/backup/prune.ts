@@ -31,14 +31,15 @@ export async function runBackupPrune(host: Host, { format }: Globals, url: strin
   host.stdout.write(`${format === 'json' ? JSON.stringify({ timeline, objects, bytes, dryRun: isDryRun }) : text}\n`);
 }
 
+/** Deletes a whole timeline, unless another timeline still depends on it or a cluster may still be writing to it. */
 async function removeInactive({ env, archive }: Source, id: string, isDryRun: boolean): Promise<Pruned> {
   const timelines = await listTimelines(archive);
   const timeline = timelines.find((each) => each.id === id);
-  const heir = timelines.find(({ head, bases }) => head?.parent?.id === id && bases.at(-1)?.isLinked === true);
-  if (heir)
+  const child = timelines.find(({ head, bases }) => head?.parent?.id === id && bases.at(-1)?.isLinked === true);
+  if (child)
     throw new CommandError(
       'failed',
-      `timeline ${heir.id} builds on this one, because its own base backup is not complete; wait for that, or remove that timeline first`,
+      `timeline ${child.id} builds on this one, because its own base backup is not complete; wait for that, or remove that timeline first`,
     );
   if (timeline?.headError !== undefined)
     throw new CommandError('failed', `cannot determine whether a cluster is still writing to this timeline: ${timeline.headError}`);

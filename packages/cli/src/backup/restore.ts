@@ -84,8 +84,9 @@ async function runStandby(host: Host, source: Source, target: NewMember, flags: 
 }
 
 /**
- * Finds the log position just before the last change to `key`. The search replays the backup beside the data directory,
- * where what a crash leaves behind blocks no later restore. A member's user often cannot write there, and then it goes inside.
+ * Finds the log position just before the last change to `key`, by replaying the backup into a temporary directory. That directory is
+ * created beside the data directory, so that the leftovers of a crash do not block a later restore. If the user may not write to the
+ * parent directory, it is created inside the data directory instead.
  */
 async function beforeChange(
   host: Host,
@@ -135,15 +136,16 @@ export function reportRestored(host: Host, { target: { member }, restored, isJso
 }
 
 async function describePlan(host: Host, source: Source, plan: RestorePlan): Promise<void> {
-  const { cluster, copy, pieces, end, moment, shortfall } = plan;
-  // The names of a run's last segments understate their revisions, so only a replay shows whether they reach this one.
+  const { cluster, copy: baseBackup, pieces: segments, end, moment, shortfall } = plan;
+  // The plan's end comes from the names of the log segments, and those of the last ones can understate their revisions. Only a replay
+  // shows whether the backup reaches a later revision.
   if (shortfall === undefined && moment.revision !== undefined && moment.revision > end.revision)
     await withRebuiltStore(host, source, { plan }, () => Promise.resolve());
-  const baseBytes = await withTargetErrors(source, baseBackupSize(source.archive, copy.name));
-  const logBytes = pieces.reduce((sum, segment) => sum + segment.bytes, 0);
+  const baseBytes = await withTargetErrors(source, baseBackupSize(source.archive, baseBackup.name));
+  const logBytes = segments.reduce((sum, segment) => sum + segment.bytes, 0);
   warnOfShortfall(host, source, shortfall);
   host.stdout.write(`would restore ${describeRequestedPoint(moment)} of timeline ${cluster}
-from the base backup at ${describeMark(copy)}, ${formatSize(baseBytes)}, and ${pieces.length} log segments, ${formatSize(logBytes)}
+from the base backup at ${describeMark(baseBackup)}, ${formatSize(baseBytes)}, and ${segments.length} log segments, ${formatSize(logBytes)}
 the log continues from there to ${describeMark(end)}
 `);
 }

@@ -47,6 +47,7 @@ export interface Source {
   readonly readKeys: (() => Uint8Array[]) | undefined;
 }
 
+/** Captures the day, the time and the optional zone of `--at`. */
 const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d\d:?\d\d)?$/i;
 
 /** Opens the backup at `url`. Throws CommandError `usage` for an invalid URL, timeline ID or key file. */
@@ -89,6 +90,7 @@ function parseTime(at: string, nowMs: number): number {
   return timeMs;
 }
 
+/** Parses INDEX, the position after a Raft log entry, or INDEX.N, the position after only the first N commands of that entry. */
 function parsePosition(text: string): LogPosition {
   const [, index, commands] = /^(\d{1,15})(?:\.([1-9]\d{0,8}))?$/.exec(text) ?? [];
   if (index === undefined) throw usage(`--position: ${JSON.stringify(text)} is not a log position such as 1234 or 1234.2`);
@@ -106,6 +108,7 @@ export function warningLogger(host: Host): Logger {
   return { ...silentLogger, warn, error: warn };
 }
 
+/** `shortfall` is the reason why the backup did not reach the requested point, which only `--allow-incomplete` permits. */
 export function warnOfShortfall(host: Host, { archive }: Source, shortfall: string | undefined): void {
   if (shortfall !== undefined)
     warningLogger(host).warn(`the restored state may differ from the requested one: ${archive.title} ${shortfall}`);
@@ -140,6 +143,7 @@ export interface RebuildRequest {
   readonly plan: RestorePlan;
   /** The path prefix of the temporary directory, which needs space for the entire store. The default is in TMPDIR. */
   readonly prefix?: string;
+  /** A key whose last change is to be reported in the rebuilt point. */
   readonly watched?: Uint8Array;
 }
 

@@ -14,7 +14,7 @@ export interface VerifyFlags extends PointFlags {
 
 /** The timeout is long because a member reads all of its keys to compute the hash. */
 const HASH_TIMEOUT_MS = 3_600_000;
-/** etcd gives some of these errors no status of their own. */
+/** These are matched as refusals, because etcd gives some of them no gRPC status of their own. */
 const LOGIN_FAILURES = ['user-empty', 'auth-failed', 'invalid-auth-token', 'permission-denied'] as const;
 const OTHER_STATE = 'leases, TTLs, users, limits, alarms and members';
 
@@ -31,8 +31,9 @@ export async function runBackupVerify(host: Host, globals: Globals, url: string,
     digest: await digestStore(source.env, directory),
   }));
   const { revision, position } = point;
-  const known = position.index === plan.end.index ? atEnd : undefined;
-  const state = position.commands === undefined ? (known ?? (await digestAfter(position.index))) : undefined;
+  const prefetched = position.index === plan.end.index ? atEnd : undefined;
+  // Members know digests only after whole log entries. `commands` is set for a position inside an entry.
+  const state = position.commands === undefined ? (prefetched ?? (await digestAfter(position.index))) : undefined;
   const isJson = globals.format === 'json';
   if (!isJson) host.stdout.write(`timeline ${plan.cluster} restores to ${describePoint(point)}; key hash ${hash}\n`);
   const live = flags.offline ? undefined : await liveHash(globals, revision);
@@ -75,7 +76,10 @@ interface LiveDigest {
   readonly digest: number;
 }
 
-/** Members of older versions have no digests. Other failures recur in `liveHash`, which reports them. */
+/**
+ * Returns the digest after the log entry `index` from the first member that knows it. Members of older versions know none. Errors are
+ * ignored here, because `liveHash` runs into the same ones and reports them.
+ */
 async function liveDigest(globals: Globals, timeline: string, index: number): Promise<LiveDigest | undefined> {
   const options = await readConnection(globals);
   for (const endpoint of options.endpoints) {

@@ -17,12 +17,14 @@ const ADMIN_COMMANDS: ReadonlySet<string> = new Set(['role', 'quota', 'tenant'])
 /** Returns what to append to the message of `command` if a denial caused `error`, and otherwise an empty string. */
 export function explainDenial(error: unknown, command: Command, host: Host): string {
   if (!(error instanceof ClientError)) return error instanceof Error ? explainDenial(error.cause, command, host) : '';
+  // For a subcommand such as `role add`, this is the name of its group.
   const name = (command.parent?.parent ? command.parent : command).name();
   if (!isRefusal(error, 'permission-denied') || TWO_USER_COMMANDS.has(name)) return '';
   // Without --user, a token or a certificate identifies the user.
   const user = readGlobals(command, host).login?.username;
   const who = user === undefined ? 'the user' : `user ${JSON.stringify(user)}`;
   const { accesses = [], hasLease = false } = ADMIN_COMMANDS.has(name) ? {} : (error.request ?? {});
+  // Each access is a key or a range that the request reads or writes. A denied request without any must have needed the root role.
   const needs = [...new Set(accesses.map(describe))];
   if (needs.length > MAX_NAMED_ACCESSES) needs.splice(MAX_NAMED_ACCESSES, Infinity, `${needs.length - MAX_NAMED_ACCESSES} more`);
   if (hasLease || (name === 'lease' && command.name() !== 'list')) needs.push('access to every key of the lease');

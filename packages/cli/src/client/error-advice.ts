@@ -32,7 +32,7 @@ const STORE_REMEDIES: Remedies = {
   'too-many-operations': `split it, or ${raiseWhileShared('maxTxnOps')}`,
 };
 
-/** A member completes no handshake until it has caught up, and a restart would only make that start over. */
+/** A member completes no handshake until it has caught up. The advice does not suggest a restart, which would make it start over. */
 export const NO_HANDSHAKE_ADVICE =
   'it is catching up, is hung or is a different kind of server: to see which, run "distrokv status --cluster" with --endpoints of another member';
 
@@ -76,6 +76,7 @@ export function formatErrorWithRemedy(error: ClientError, commandName?: string, 
  */
 export function endpointError(error: unknown, endpoint: string): Error {
   if (!(error instanceof ClientError)) throw error;
-  const [text, name] = [formatError(error), `${endpoint.replace(/^https?:\/\//, '')}: `];
+  const text = formatError(error);
+  const name = `${endpoint.replace(/^https?:\/\//, '')}: `;
   return new Error(text.startsWith(name) ? text.slice(name.length) : text, { cause: error });
 }

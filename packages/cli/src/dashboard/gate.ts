@@ -1,9 +1,9 @@
 // Decides which requests `distrokv dashboard` passes on to the store. Every user of the machine and every web page can reach a
 // loopback port, so a request for data must carry a key that only the right browser has.
 //
-// The key is no cookie, because a browser sends its cookies to every port of a host. The page keeps it in its local storage,
-// which belongs to one port, and sends it in a header. It is not in the printed address either, which may stay in a browser's
-// public command line. That address holds a ticket, which the page exchanges for the key, once.
+// The key is not a cookie, because a browser sends its cookies to every port of a host. The page keeps the key in its local storage,
+// which belongs to one port, and sends it in a header. Nor is the key in the printed address, which other users may see in the
+// browser's command line. That address holds a single-use ticket instead, which the page exchanges for the key.
 import { hash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 
@@ -12,7 +12,7 @@ export const KEY_HEADER = 'x-distrokv-key';
 const TICKET_PATH = '/dashboard/ticket';
 /** The page's own files, which hold no data. A browser cannot add the key to its requests for them. */
 const PUBLIC_PATH = /^\/(dashboard\/(page\.(js|css)|chapters\/[\w-]+))?$/;
-/** Any other name could be one that a page has pointed at this machine. The port differs behind a tunnel. */
+/** Any other host name could be a DNS rebinding attack. Every port is accepted, because it differs behind a tunnel. */
 const OWN_HOST = /^(127\.0\.0\.1|localhost)(:\d+)?$/i;
 
 const NO_KEY =
@@ -21,6 +21,7 @@ const NO_KEY =
 /** Either the path to request from the store, or the response. */
 export type Verdict = { readonly path: string } | { readonly status: number; readonly body: object };
 
+/** Holds the key and the current ticket, and checks each request against them. */
 export class Gate {
   readonly #key = newSecret();
   readonly #onTicketUsed: () => void;
@@ -60,6 +61,7 @@ function newSecret(): string {
   return randomBytes(16).toString('hex');
 }
 
+/** Compares in constant time. Hashing gives both sides the same length, which `timingSafeEqual` requires. */
 function matches(given: unknown, secret: string): boolean {
   return typeof given === 'string' && timingSafeEqual(hash('sha256', given, 'buffer'), hash('sha256', secret, 'buffer'));
 }

@@ -53,11 +53,13 @@ export async function runDashboard(host: Host, store: NamedStore, { readOnly, po
   server.closeAllConnections();
 }
 
+/** Proxies a request to the store. `visit` is this command's access to the store, through whichever process runs its member. */
 async function forward(visit: CommandVisit, path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  const left = new AbortController();
-  response.on('close', () => left.abort());
-  const answer = await ask(visit, path, request, left.signal);
+  const browserGone = new AbortController();
+  response.on('close', () => browserGone.abort());
+  const answer = await ask(visit, path, request, browserGone.signal);
   const { statusCode: status = 502 } = answer;
+  // These headers describe the store's connection and the length of its body, which may be replaced below.
   const { connection: _, 'transfer-encoding': __, 'content-length': ___, ...headers } = answer.headers;
   response.writeHead(status, headers);
   if (status < 400) return pipeline(answer, response);
@@ -65,7 +67,7 @@ async function forward(visit: CommandVisit, path: string, request: IncomingMessa
   response.end(isRefusalText(body, 'feature-level-held') ? JSON.stringify({ message: FEATURE_LEVEL_ADVICE }) : body);
 }
 
-/** Sends a request on a new connection, so that it reaches the current owner. */
+/** Sends a request on a new connection, so that it reaches the process that runs the member now, even after a handover. */
 async function ask(visit: CommandVisit, path: string, original: IncomingMessage, signal: AbortSignal): Promise<IncomingMessage> {
   const stream = new SocketStream(await visit.connect(), EMPTY, timers);
   const request = createRequest({ method: original.method, path, createConnection: () => stream, signal });

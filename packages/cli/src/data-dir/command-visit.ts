@@ -1,4 +1,7 @@
-// A command's visit to an embedded store (embedded/visit/), with its errors and notices in the terms of the command line.
+// A command's access to the embedded store that `--data-dir` names. This is called a visit: the command connects to the application
+// if that has the store open and shared, and otherwise runs the store's member itself until the application appears.
+//
+// `StoreVisit` (distrokv/src/embedded/visit/) does that. This wrapper words its errors and notices for the command line.
 import { type ClientOptions, type LocalServer, createClient } from '@distrokv/client';
 import { FsError, type Socket, createNodeEnv, nameLockHolder } from '@distrokv/env';
 import { KvError } from '@distrokv/kv';
@@ -23,7 +26,9 @@ export class CommandVisit implements LocalServer {
     if (obstacle) throw new CommandError(obstacle.isNoStore ? 'usage' : 'failed', `--data-dir: ${path} ${obstacle.reason}`);
     const warn = (message: string): void => host.stderr.write(`Warning: ${message}\n`);
     const visit = await StoreVisit.begin(createNodeEnv({ isQuiet: true }), { path, use, warn });
+    // Another process that finds the store locked names this command in its error.
     nameLockHolder(command);
+    // The timers and connections of a quiet environment do not keep the process alive, so this does until `end`.
     visit.env.stay?.begin();
     return new CommandVisit(host, path, visit);
   }
@@ -78,6 +83,7 @@ export class CommandVisit implements LocalServer {
   }
 }
 
+/** Adds the remedies of the command line to the error for a locked store. Other errors are returned unchanged. */
 function inCommandTerms(error: unknown): unknown {
   // The lock's own error names its holder.
   const locked = error instanceof KvError && error.cause instanceof Error ? error.cause.cause : undefined;

@@ -7,12 +7,16 @@ import type { Host } from '../host.ts';
 import type { CommandVisit } from './command-visit.ts';
 import type { StoreUse } from 'distrokv/internal/embedded/visit/visit-options';
 
-/** `none` leaves a command without the flag, or with a flag of that name that it defines itself. */
+/**
+ * What a command may do to the store, or a function that decides this for each subcommand. `none` leaves a command without the flag, or
+ * with a flag of that name that it defines itself.
+ */
 export type DataDirRule = StoreUse | 'none' | ((subcommand: Command) => StoreUse | 'none');
 
 /** The store that a command line names. It is opened when the command first needs a connection. */
 export interface NamedStore {
   readonly path: string;
+  /** Returns the object through which the command connects to the store. Every call returns the same one. */
   visit(): Promise<CommandVisit>;
   /** Closes the store, if it has been opened. */
   close(): Promise<void>;
@@ -36,7 +40,8 @@ export function addDataDirFlag(command: Command, rule: DataDirRule): void {
 
 /** Returns undefined if the parsed command uses a server. `runCommandLine` closes the store. */
 export function namedStore(command: Command, host: Host): NamedStore | undefined {
-  const [use, { dataDir: path }] = [useOf(command), command.opts<{ dataDir?: string }>()];
+  const use = useOf(command);
+  const { dataDir: path } = command.opts<{ dataDir?: string }>();
   if (use === 'none' || path === undefined) return undefined;
   let visit: Promise<CommandVisit> | undefined;
   const begin = async (): Promise<CommandVisit> =>

@@ -1,7 +1,14 @@
-// Decides what happens to a command's write into an indexed space (proto/src/recipes/index-guard.ts).
+// The index gate wraps a client, and keeps a command's writes from leaving secondary indexes out of date.
 //
-// DistroKV refuses such a write by itself. On etcd, the gate reads the definitions first, and refuses in the server's place. With
-// `--invalidate-indexes`, it marks the indexes as invalid in the write's own transaction.
+// An indexed space is a prefix `NAME/` of records. The key `NAME.index/state` holds the definition of its indexes, and their entries
+// are under `NAME.index/by/`. Only the application can compute the entries, so any other write to the space "bypasses" the indexes
+// (proto/src/recipes/index-guard.ts). There are three cases:
+//
+// 1. By default, such a write is refused. DistroKV does that by itself. On etcd, the gate reads the definitions first, and refuses
+//    in the server's place.
+// 2. With `--invalidate-indexes`, the gate marks the indexes as invalid in the write's own transaction.
+// 3. A mirror copies the entries together with the records, so its writes are allowed. The gate declares that to the server with a
+//    `copyMark`, which is a compare that always holds.
 import { equalBytes, hex, quote, utf8 } from '@distrokv/base';
 import { type Client, ClientError, etcdserverpb as pb, keyRange, type keyspb, type mvccpb, isRefusal } from '@distrokv/client';
 import {
@@ -33,7 +40,10 @@ interface Definition extends mvccpb.KeyValue {
   readonly name: Uint8Array;
 }
 
-/** A call of the client, and how to make it as a transaction, whose response is an `O`. */
+/**
+ * One write call of the client. The gate either makes the original call (`sendAsItIs`), or extends the equivalent `txn`, passes that to
+ * `send`, and converts the response back with `resultOf`.
+ */
 interface Write<R, O extends pb.TxnResponse> {
   readonly txn: pb.TxnRequest;
   readonly changes?: readonly keyspb.KeyChange[];
@@ -56,15 +66,20 @@ export function withGate<T>(
 }
 
 export class IndexGate {
-  /** Its writes pass the gate, and throw CommandError if that refuses them. */
+  /** The client for the command to use. Its writes pass the gate, and throw CommandError if the gate refuses them. */
   readonly client: Client;
   readonly #host: Host;
+  /** The wrapped client, whose writes are not checked. */
   readonly #plain: Client;
   readonly #options: GateOptions;
-  /** Whether writes are sent without reading definitions. It is undefined until the first write to a folder. */
+  /**
+   * Whether the server enforces the rule, so that writes are sent without reading definitions first. It is undefined until the first
+   * write that could concern an indexed space.
+   */
   #leavesToServer: boolean | undefined;
   /** The names, in hexadecimal, whose definitions the user may not read. */
   readonly #denied = new Set<string>();
+  /** The names, in hexadecimal, of the spaces whose invalidation the user has been told about. */
   readonly #reported = new Set<string>();
 
   constructor(host: Host, plain: Client, options: GateOptions) {
@@ -137,6 +152,7 @@ export class IndexGate {
 
   /** Returns the compares that let a mirror store or delete definitions. Throws CommandError if any other write does that. */
   async #marksOfDefinitions(request: Pick<Write<unknown, pb.TxnResponse>, 'changes' | 'txn'>): Promise<pb.Compare[]> {
+    // The first pass takes every name for an indexed space, which yields the candidates. The second uses the stored definitions.
     const stored = await this.#read(redefinedByWrite(request, (bytes, start, end) => bytes.slice(start, end)));
     const names = redefinedByWrite(
       request,
@@ -153,6 +169,7 @@ export class IndexGate {
     return names.filter((name) => !this.#denied.has(hex(name))).map(copyMark);
   }
 
+  /** Sends a write, after handling each indexed space that it touches as one of the three cases above. */
   async #writeRecords<R, O extends pb.TxnResponse>(write: Write<R, O>): Promise<R> {
     if (this.#leavesToServer === true && this.#options.copiesIndexes === undefined) return write.sendAsItIs();
     const names = possibleNames(write);
@@ -161,12 +178,15 @@ export class IndexGate {
       try {
         return await write.sendAsItIs();
       } catch (error) {
+        // A mirror's write may be refused only because it lacks a `copyMark`, so from now on a mirror reads the definitions first.
         if (this.#options.copiesIndexes === undefined || !isRefusedByGuard(error)) throw error;
         this.#leavesToServer = false;
       }
     }
+    // This repeats if a definition changes between the read and the write.
     for (;;) {
-      const [copied, bypassed]: [Definition[], Definition[]] = [[], []];
+      const copied: Definition[] = [];
+      const bypassed: Definition[] = [];
       for (const definition of await this.#read(names))
         ((await this.#options.copiesIndexes?.(definition.name)) === true ? copied : bypassed).push(definition);
       if (copied.length + bypassed.length === 0) return write.sendAsItIs();
@@ -176,7 +196,10 @@ export class IndexGate {
     }
   }
 
-  /** Returns undefined, with nothing written, if one of the definitions has changed. */
+  /**
+   * Runs `txn` nested in a transaction that also marks the indexes as invalid. Throws CommandError without `--invalidate-indexes`.
+   * Returns undefined, with nothing written, if one of the definitions has changed.
+   */
   async #invalidating<O extends pb.TxnResponse>(
     definitions: readonly Definition[],
     txn: pb.TxnRequest,
@@ -185,10 +208,10 @@ export class IndexGate {
     const prefix = quote(recordsPrefixOf((definitions[0] as Definition).name));
     if (!this.#options.invalidateIndexes) throw new CommandError('failed', `write bypasses an index: ${bypassAdvice(prefix)}`);
     const { invalidation } = await import('./invalidation.ts');
-    const marks = definitions.flatMap(({ name, value }) => invalidation(name, value, { deletesEntries: false }) ?? []);
+    const invalidations = definitions.flatMap(({ name, value }) => invalidation(name, value, { deletesEntries: false }) ?? []);
     const response = await send({
       compare: definitions.map(unchanged),
-      success: [{ request: { case: 'requestTxn', value: txn } }, ...marks],
+      success: [{ request: { case: 'requestTxn', value: txn } }, ...invalidations],
       failure: [],
     });
     const nested = response.responses[0]?.response;
@@ -198,8 +221,8 @@ export class IndexGate {
   }
 
   /**
-   * The entries hold the fields of records that may now be deleted, and a purge would keep them. This is a transaction of its own,
-   * because the command's may put entries.
+   * Deletes the entries of invalidated indexes. They hold fields of records that may now be deleted, and would outlast a purge. This is
+   * a separate transaction, because the command's own may put entries.
    */
   async #deleteEntries(name: Uint8Array): Promise<void> {
     const { invalidation } = await import('./invalidation.ts');
@@ -211,7 +234,10 @@ export class IndexGate {
     }
   }
 
-  /** Returns the definitions that guard these names. A user may have access to a folder, and none to the keys beside it. */
+  /**
+   * Returns the definitions of those names that are indexed spaces. A user may have access to `NAME/` but not to its definition, so a
+   * read that is denied, or too large, is split in half until the denied names are found and can be skipped.
+   */
   async #read(names: readonly Uint8Array[]): Promise<Definition[]> {
     const allowed = names.filter((name) => !this.#denied.has(hex(name)));
     if (allowed.length === 0) return [];

@@ -7,6 +7,7 @@ import { goQuote, escapeBytes } from '../output/escape.ts';
 
 /** Only ASCII whitespace separates words. */
 const whitespace = ' \t\r\n\f\v';
+/** Matches the next word, and captures it as double-quoted, single-quoted or bare. */
 const pattern = /[ \t\r\n\f\v]*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|([^ \t\r\n\f\v"'][^ \t\r\n\f\v]*))/gsy;
 
 /** Throws CommandError `usage` on an unterminated quote or an invalid escape. */

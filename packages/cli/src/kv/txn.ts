@@ -50,6 +50,7 @@ async function readGroups(host: Host, prompting: boolean): Promise<[string[], st
   );
 }
 
+/** Matches TARGET("KEY") OPERATOR OPERAND. It captures the target, the key, the operator, and the operand either quoted or bare. */
 const comparePattern =
   /^(c|create|m|mod|val|value|ver|version|lease)[ \t]*\([ \t]*"((?:[^"\\]|\\.)*)"[ \t]*\)[ \t]*(=|!=|<|>)[ \t]*(?:"((?:[^"\\]|\\.)*)"|((?![ \t])(?:[^"\\]|\\.)+))$/s;
 const compareResults = {

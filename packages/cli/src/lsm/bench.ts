@@ -40,6 +40,7 @@ export async function runBench(host: Host, flags: { keys: string; valueBytes: st
   if (flags.dir !== undefined && !(await createNodeEnv().fs.readDirectory(flags.dir)).every(isSystemFile))
     throw new CommandError('failed', `--dir: ${flags.dir} is not empty`);
   const directory = flags.dir ?? (await mkdtemp(join(tmpdir(), 'distrokv-bench-')));
+  // Two fills and the scan each visit every key, and there are three workloads of gets.
   const run = new BenchRun(host, 3 * keys + 3 * Math.min(keys, GETS));
   try {
     const results = await measure(run, directory, keys, valueBytes);

@@ -41,7 +41,10 @@ export async function runRepair(host: Host, directory: string, keyspaces: readon
   }
 }
 
-/** The store of a member or a standby has no WAL, because the Raft log serves as one. VERSION or the store may be what is lost. */
+/**
+ * Whether `store` is the `db` directory of a member or a standby. Such a store has no WAL, because the Raft log serves as one. Any one
+ * of the usual neighbors of `db` is enough, because the damage may have removed the others.
+ */
 async function isOfMember({ fs }: Env, store: string): Promise<boolean> {
   if (basename(store) !== 'db' || (await namesIn(fs, store)).filter(isStoreFile).some((name) => name.endsWith('.wal'))) return false;
   const siblings = await namesIn(fs, dirname(store));
@@ -68,8 +71,8 @@ async function repairMember(host: Host, env: Env, store: string, format: LsmForm
   const repair = await withActivityReports(host, prepareRepair(env, path, { allowsPeers: true }));
   try {
     const { plan } = repair;
-    // If only its log is corrupt, a single member is left to `distrokv repair`, which asks first.
-    const acts = plan.isStoreDamaged || plan.needsNewCluster;
+    // If only the Raft log of a single member is corrupt, the repair is left to `distrokv repair`, which asks for confirmation.
+    const repairsNow = plan.isStoreDamaged || plan.needsNewCluster;
     if (format === 'json') {
       const lostKeys = plan.losses.flatMap((loss) =>
         loss.kind === 'key' ? { keyspace: 'kv', key: new Uint8Array(loss.key), version: loss.revision } : [],
@@ -82,9 +85,9 @@ async function repairMember(host: Host, env: Env, store: string, format: LsmForm
         revision: plan.raisedRevision,
         warning: plan.revisionWarning,
       };
-      host.stdout.write(`${toJson({ ...(plan.report ?? NOTHING_REBUILT), ...(acts && fields) })}\n`);
-      if (acts) await repair.carryOut();
-    } else if (acts) {
+      host.stdout.write(`${toJson({ ...(plan.report ?? NOTHING_REBUILT), ...(repairsNow && fields) })}\n`);
+      if (repairsNow) await repair.carryOut();
+    } else if (repairsNow) {
       host.stdout.write(text.describePlan(plan, path));
       await repair.carryOut();
       host.stdout.write(text.describeCompletion(plan));

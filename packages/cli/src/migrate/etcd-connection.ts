@@ -1,4 +1,5 @@
-// The connection of `migrate` to etcd.
+// The connection of `migrate` to etcd. It implements `EtcdSource`, through which the migration reads etcd's snapshot, changes and
+// leases, and tests the fence that stops etcd's writes for the cutover.
 import { EMPTY } from '@distrokv/base';
 import {
   type AuthClient,
@@ -28,8 +29,10 @@ import { EtcdMembers, FenceError, type ReachedMember } from './etcd-members.ts';
  */
 export const FENCE: pb.AlarmMember = { memberID: 0x6d696772617465n, alarm: pb.AlarmType.CORRUPT };
 
+/** The key of a linearizable read that is made only for its response header. */
 const ANY_KEY = Uint8Array.of(0);
 
+/** Compares two version numbers, such as "3.5.9" and "3.5.16". */
 export const isBefore = (version: string, other: string): boolean => version.localeCompare(other, 'en', { numeric: true }) < 0;
 
 export class EtcdConnection implements EtcdSource, AsyncDisposable {
@@ -75,6 +78,7 @@ export class EtcdConnection implements EtcdSource, AsyncDisposable {
     }
   }
 
+  /** Whether a watch may omit the deletions of the revision at which etcd has compacted. */
   get mayDropDeletions(): boolean {
     return this.members.some(({ version }) => isBefore(version, '3.5.16'));
   }
@@ -122,12 +126,15 @@ export class EtcdConnection implements EtcdSource, AsyncDisposable {
     }
   }
 
-  /** A member lists the leases that it has applied, so the same member must have served a linearizable read first. */
+  /**
+   * A member lists only the leases that it has applied, which may be out of date. So this repeats until the list comes from a member
+   * that has just served a linearizable read.
+   */
   async leaseIds(): Promise<bigint[]> {
-    for (const current = new Set<bigint | undefined>(); ;) {
-      current.add((await this.#readHeader()).memberId);
+    for (const upToDate = new Set<bigint | undefined>(); ;) {
+      upToDate.add((await this.#readHeader()).memberId);
       const { header, leases } = await this.client.leases({ signal: this.#signal });
-      if (current.has(header?.memberId)) return leases.map(({ id }) => id);
+      if (upToDate.has(header?.memberId)) return leases.map(({ id }) => id);
     }
   }
 

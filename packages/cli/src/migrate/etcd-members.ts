@@ -1,9 +1,9 @@
-// A connection to each member of etcd that can acknowledge a write, for the test of the fence. Every member decides for
-// itself whether a write is applied, so no member can answer for another.
+// Tests the fence of a migration, which is a CORRUPT alarm that makes etcd refuse writes (etcd-connection.ts). Every member decides
+// for itself whether a write is applied, so the test connects to each member that can acknowledge a write, and sends it one.
 import { CodedError, messageOf } from '@distrokv/base';
 import { type Client, type ClientOptions, createClient, type etcdserverpb as pb, isRefusal } from '@distrokv/client';
 
-/** A member is `unreachable`, or `accepts-writes`. A running copy reports either, and goes on following etcd. */
+/** The test of the fence has failed for a member. A running migration reports this, and goes on following etcd. */
 export class FenceError extends CodedError<'unreachable' | 'accepts-writes'> {}
 
 export interface ReachedMember {
@@ -30,7 +30,7 @@ export class EtcdMembers implements AsyncDisposable {
     this.#signal = signal;
   }
 
-  /** Throws `FenceError`. */
+  /** Connects to every voting member that has started. Throws `FenceError`. */
   async reach(): Promise<ReachedMember[]> {
     const { header, members } = await this.#cluster.memberList({ signal: this.#signal });
     // A learner refuses every write, and a member without a name has never started.
@@ -38,7 +38,7 @@ export class EtcdMembers implements AsyncDisposable {
     return Promise.all(writable.map((member) => this.#find(member, header?.clusterId)));
   }
 
-  /** See `EtcdSource.testFence`. Throws `FenceError`. */
+  /** Returns the revision of each member by its name. Throws `FenceError` unless all of them refuse a write. */
   async testFence(): Promise<Map<string, number>> {
     const members = await this.reach();
     return new Map(await Promise.all(members.map(async (member) => [member.name, await this.#test(member)] as const)));
@@ -59,6 +59,7 @@ export class EtcdMembers implements AsyncDisposable {
     );
   }
 
+  /** Finds an address at which this very member responds: the last one that worked, the endpoints of `--from`, or its own URLs. */
   async #find({ id, name: given, clientURLs }: pb.Member, clusterId: bigint | undefined): Promise<ReachedMember> {
     // Members may share a name.
     const name = `${given} (${id.toString(16)})`;

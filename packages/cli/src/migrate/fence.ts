@@ -1,10 +1,12 @@
-// Implements `migrate --fence` and `--unfence`.
+// Implements `migrate --fence` and `--unfence`. The fence is a CORRUPT alarm that makes etcd refuse all writes. Each new member runs
+// its own `migrate`, called a copy here, which follows etcd until it sees the fence, and then cuts over.
 import { messageOf } from '@distrokv/base';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { type EtcdConnection, FENCE, isBefore } from './etcd-connection.ts';
 import { FenceError } from './etcd-members.ts';
 
+/** Prints `fields` with `-w json`, and otherwise `text`. */
 export type Print = (fields: object, text: string) => void;
 
 const CONCURRENT_LEASES = 128;

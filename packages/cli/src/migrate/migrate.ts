@@ -26,7 +26,8 @@ export async function runMigrate(host: Host, globals: Globals, flags: MigrateFla
   const endpoints = parseSource(flags);
   const { member } = newMember(flags);
   const options = await readConnection({ ...globals, endpoints });
-  const [signal, isJson] = [stopSignal(host), globals.format === 'json'];
+  const signal = stopSignal(host);
+  const isJson = globals.format === 'json';
   const print: Print = (fields, text) => host.stdout.write(`${isJson ? JSON.stringify(fields) : text}\n`);
   await using source = new EtcdConnection(options, signal);
   await source.identify();
@@ -48,6 +49,7 @@ function parseSource({ from = '', dryRun: isDryRun, fence, unfence, cutover, dat
   return endpoints;
 }
 
+/** Runs the migration until its cutover, and prints its progress. */
 async function follow(
   host: Host,
   options: Pick<MigrateOptions, 'source' | 'member' | 'signal' | 'cutsOverNow'>,
@@ -56,6 +58,7 @@ async function follow(
   const env = commandEnv(host);
   const reports = new Throttle(REPORT_INTERVAL_MS);
   const report = (phase: string, fields: object, text: string, isFailing = false): void => {
+    // A change of the phase, or between failing and working, is printed at once. Repeats of the same state are throttled.
     const state = `${phase} ${isFailing}`;
     reports.keepOnly([state]);
     if (reports.admit(host.nowMs(), state)) print({ phase, ...fields }, `${phase}: ${text}`);

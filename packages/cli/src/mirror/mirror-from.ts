@@ -36,7 +36,9 @@ export async function runMirrorFrom(host: Host, globals: Globals, flags: MirrorF
   await using source = createClient(await readConnection(remoteGlobals(host, globals, flags.from, flags, 'from')));
   const targetOptions = await readConnection(globals);
   await using targetClient = createClient(targetOptions);
+  // This mirror copies all keys, so the entries of every secondary index arrive with their records, and its writes are allowed.
   const target = new IndexGate(host, targetClient, { copiesIndexes: () => true }).client;
+  // The key does not matter. This read is made for the cluster ID and the revision in its header.
   const { header } = await firstRemoteRequest(source.get('foo', { limit: 1 }), 'from');
   await checkOrigin(target, String(header?.clusterId ?? 0n));
   await using fence = new MirrorFence(target, signal);
@@ -52,7 +54,8 @@ export async function runMirrorFrom(host: Host, globals: Globals, flags: MirrorF
   host.stderr.write(`In sync as of revision ${revision}: ${writer.written} keys written.\n`);
   if (flags.switch) {
     const leases = await switchOver({ source, target, writer, revision, signal });
-    // Each lease that expires at the source from now on may take another revision there.
+    // The target must continue above any revision that a client has seen at the source. Each lease that expires there from now on may
+    // take one more.
     await passRevision(host, target, targetOptions, (await revisionOf(source)) + leases);
     await target.delete(ORIGIN_KEY);
     host.stdout.write(`Cutover complete: copied all keys and ${leases} leases. Start your applications with this cluster's endpoints.\n`);
@@ -115,6 +118,10 @@ async function* pairsOf(client: Client, revision: number, signal: AbortSignal): 
     if (!isMirrorKey(pair.key)) yield pair;
 }
 
+/**
+ * Makes the target's keys equal to those of the source at `revision`. It walks both in key order, as in a merge join: it deletes what
+ * only the target has, and writes what is missing or different. Keys whose order of creation matters are written last.
+ */
 async function synchronize(source: Client, target: Client, writer: MirrorWriter, revision: number, signal: AbortSignal): Promise<void> {
   await using ordered = new OrderedKeys();
   const targetPairs = pairsOf(target, 0, signal);

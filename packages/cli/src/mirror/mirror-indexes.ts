@@ -1,7 +1,8 @@
-// Knows the indexed spaces that `make-mirror` copies whole: with their definitions and their entries, which then stay right.
+// Decides whether `make-mirror` may write to an indexed space at the destination. Such a space has records under `NAME/`, and the
+// definition and the entries of their secondary indexes under `NAME.index/`. If the mirror copies all three, the indexes stay correct.
 //
-// That holds only if the destination has no records of its own in the space. A full copy deletes nothing, so those of an
-// earlier run count as its own too. With `--rev`, both sides are compared before the first write to the space.
+// That holds only if the destination has no records of its own in the space. A full copy deletes nothing, so it requires the space to
+// be empty, even of the records from an earlier run. With `--rev`, both sides are compared before the first write to the space.
 import { compareBytes, concatBytes, equalBytes, hex, parseJson, quote, utf8 } from '@distrokv/base';
 import { type Client, ClientError, type etcdserverpb as pb } from '@distrokv/client';
 import { isState } from '@distrokv/kv';
@@ -10,7 +11,7 @@ import { CommandError } from '../errors.ts';
 import { pairsWithPrefix } from './mirror-pages.ts';
 import type { Change } from './mirror-writer.ts';
 
-/** How many keys are looked for in one pass over the source's history. */
+/** How many keys that only the destination has are collected before the source's history is searched for their deletions. */
 const MAX_EXTRA_KEYS = 100_000;
 const PROGRESS_INTERVAL_MS = 100;
 
@@ -24,7 +25,10 @@ export class MirroredIndexes {
   phase: 'copying' | 'following' | { readonly resumedAt: number } = 'copying';
   readonly #source: Side;
   readonly #target: Side;
-  /** Their names at the destination, in hexadecimal. The source may have deleted a space whose changes are still to be copied. */
+  /**
+   * The spaces that are known to be copied whole, by their names at the destination, in hexadecimal. They are remembered because the
+   * source may already have deleted a space whose changes are still to be copied.
+   */
   readonly #known = new Set<string>();
 
   constructor(source: Side, target: Side) {
@@ -71,7 +75,10 @@ export class MirroredIndexes {
     }
   }
 
-  /** `name` is that of an indexed space at the destination. */
+  /**
+   * Returns whether the mirror copies the indexes of the space that the destination calls `name`. Throws CommandError if it would, but
+   * the destination has other records there.
+   */
   async has(name: Uint8Array): Promise<boolean> {
     if (this.#known.has(hex(name))) return true;
     // A run that has copied everything has seen every definition, so this one is the destination's own.
@@ -110,14 +117,17 @@ export class MirroredIndexes {
     const copies = pairsWithPrefix(prefix, (key, page) => this.#target.client.get(key, page));
     /** The keys that only the destination has, by their names at the source. Their deletions may still have to be copied. */
     const extra = new Map<string, Uint8Array>();
-    let [original, copy] = [(await originals.next()).value, (await copies.next()).value];
+    let original = (await originals.next()).value;
+    let copy = (await copies.next()).value;
     while (original || copy) {
+      // As in a merge join, this is negative if only the source has the next key, and positive if only the destination has it.
       const order = !original ? 1 : !copy ? -1 : compareBytes(original.key, this.#atSource(copy.key));
       if (copy && order > 0) extra.set(hex(this.#atSource(copy.key)), copy.key);
       const kept = extra.size < MAX_EXTRA_KEYS ? undefined : await this.#firstNotDeleted(extra, sourcePrefix, revision);
       if (kept !== undefined) return kept;
       if (original && order <= 0) {
         const isEqual = copy && order === 0 && equalBytes(original.value, copy.value);
+        // A key that was modified from `revision` on may differ, because that change is still to be copied.
         if (!isEqual && original.modRevision < revision) return concatBytes([prefix, original.key.subarray(sourcePrefix.length)]);
         original = (await originals.next()).value;
       }
@@ -130,7 +140,8 @@ export class MirroredIndexes {
   async #firstNotDeleted(keys: Map<string, Uint8Array>, sourcePrefix: Uint8Array, revision: number): Promise<Uint8Array | undefined> {
     if (keys.size === 0) return undefined;
     let askProgress: (() => void) | undefined;
-    // A member ignores the request while the watch is catching up.
+    // A progress notification, which has no events, shows that the watch has reached the present. A member ignores the request for one
+    // while the watch is catching up, so it is repeated.
     using _asking = setInterval(() => askProgress?.(), PROGRESS_INTERVAL_MS);
     const onCreated = (_revision: number, ask: () => void): void => void (askProgress = ask);
     for await (const { events } of this.#source.client.watch(sourcePrefix, {

@@ -3,7 +3,10 @@
 // A lock or an election is a queue of leased keys, and the key with the lowest create revision wins. Copying in key
 // order would change the winner, and keys that are created in one transaction would all win. Each leased key therefore
 // gets its own revision at the destination, in the source's order. Keys without a lease are not in such a queue, so
-// they are batched, which is much faster. The jobs of a group can share a revision as far as `group-order.ts` allows.
+// they are batched, which is much faster.
+//
+// The jobs of a group in a job queue also run in the order of their create revisions, and then in that of their keys. So they can
+// share a revision as long as their keys ascend (queue-store/src/group-order.ts).
 import { compareBytes, concatBytes, equalBytes } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, type mvccpb } from '@distrokv/client';
 import { createNodeEnv } from '@distrokv/env';
@@ -19,6 +22,7 @@ import type { MirrorWriter } from './mirror-writer.ts';
  * the destination's value is equal (1 byte).
  */
 const HEADER_BYTES = 9;
+const IS_EQUAL_OFFSET = 8;
 
 /**
  * Creates an external sorter. Rows that exceed its memory spill to a private temporary file, which exists until it is
@@ -46,7 +50,7 @@ export class OrderedKeys implements AsyncDisposable {
   async add({ key, value, createRevision }: mvccpb.KeyValue, existing?: mvccpb.KeyValue): Promise<void> {
     const header = Buffer.alloc(HEADER_BYTES);
     header.writeDoubleLE(existing?.createRevision ?? 0);
-    header[8] = Number(existing !== undefined && equalBytes(existing.value, value));
+    header[IS_EQUAL_OFFSET] = Number(existing !== undefined && equalBytes(existing.value, value));
     await this.#sorter.add(key, createRevision, concatBytes([header, value]));
   }
 
@@ -58,31 +62,35 @@ export class OrderedKeys implements AsyncDisposable {
     let sourceRevision = 0;
     // The highest destination create revision among all keys so far, and among those that the source created before the
     // current key.
-    let [newest, newestOlder] = [0, 0];
+    let newest = 0;
+    let newestOlder = 0;
     let isInOrder = true;
     // The destination's last job of each group. One that is created now is newer than all that exist.
     const lastJobs = new Map<string, { readonly key: Uint8Array; readonly revision: number }>();
-    for (const { key, order, value: row } of this.#sorter.sorted()) {
+    for (const { key, order: createRevision, value: row } of this.#sorter.sorted()) {
       const existingRevision = row.readDoubleLE(0);
       const value = row.subarray(HEADER_BYTES);
       const group = groupOfKey(key);
       let isKept: boolean;
       if (group === undefined) {
-        if (order > sourceRevision) [sourceRevision, newestOlder] = [order, newest];
+        if (createRevision > sourceRevision) [sourceRevision, newestOlder] = [createRevision, newest];
         newest = Math.max(newest, existingRevision);
+        // A leased key stays if the destination created it after all older ones. Once one is out of order, so are all later ones.
         isKept = isInOrder &&= existingRevision > newestOlder;
       } else {
         const last = lastJobs.get(group);
+        // A job stays if the destination has it behind the previous job of its group: by create revision, and then by key.
         isKept = existingRevision > 0 && (last === undefined || (existingRevision - last.revision || compareBytes(key, last.key)) > 0);
-        // The copy lets go of the sorter's buffer.
+        // The key is copied so that the map does not keep the sorter's buffer alive.
         lastJobs.set(group, { key: Uint8Array.from(key), revision: isKept ? existingRevision : Infinity });
       }
       if (isKept) {
-        if (row[8] === 0) await writer.add([{ key, value }]);
+        if (row[IS_EQUAL_OFFSET] === 0) await writer.add([{ key, value }]);
         continue;
       }
+      // Only deleting a key and putting it again gives it a new create revision.
       if (existingRevision > 0) await writer.add([{ key, value: undefined }]);
-      await writer.add([{ key, value, createRevision: group === undefined ? order : undefined }]);
+      await writer.add([{ key, value, createRevision: group === undefined ? createRevision : undefined }]);
     }
   }
 

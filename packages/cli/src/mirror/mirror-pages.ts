@@ -1,12 +1,13 @@
 // Reads a key range in pages of bounded size.
 //
-// A server counts all keys of a range, whatever its limit, so pages that each extend to the end of the range would cost it
-// the square of the keys. Where many keys are left, the next page therefore ends with the prefix that the last page's keys
+// A server counts all keys of a range, whatever its limit, so pages that each extend to the end of the range would take
+// quadratic time. Where many keys are left, the next request therefore covers only the prefix that the last page's keys
 // share. Once that prefix is exhausted, the scan continues in the prefix that is one byte shorter. So, unlike in
 // `readPages` of `base`, a page without `more` need not be the last.
 import { commonPrefix, concatBytes, equalBytes, prefixEnd } from '@distrokv/base';
 import type { etcdserverpb as pb, mvccpb } from '@distrokv/client';
 
+/** In the etcd API, this is the smallest key, and as a range end it means no upper bound. */
 const ZERO = Uint8Array.of(0);
 const FIRST_PAGE_PAIRS = 100;
 /** The target size of later pages, estimated from the previous page. */
@@ -28,13 +29,15 @@ export async function* pagesWithPrefix(
   readPage: ReadPage,
 ): AsyncGenerator<readonly mvccpb.KeyValue[], void, undefined> {
   const end = prefixEnd(prefix) ?? ZERO;
-  let [key, rangeEnd] = [prefix.length === 0 ? ZERO : prefix, end];
+  let key = prefix.length === 0 ? ZERO : prefix;
+  let rangeEnd = end;
   for (let limit = FIRST_PAGE_PAIRS; ;) {
     const { kvs, more, count } = await readPage(key, { rangeEnd, limit });
     const last = kvs.at(-1)?.key;
     if (last !== undefined) yield kvs;
     if (!more || last === undefined) {
       if (equalBytes(rangeEnd, end)) return;
+      // The narrowed range is exhausted. Continue behind it, up to the end of the next shorter prefix.
       [key, rangeEnd] = [rangeEnd, prefixEnd(rangeEnd.subarray(0, -1)) ?? ZERO];
       continue;
     }

@@ -85,6 +85,7 @@ async function copyExpirations({ source, writer, revision, signal }: SwitchOptio
     for (const { type, kv, prevKv } of events) {
       if (kv === undefined || isMirrorKey(kv.key)) continue;
       const lease = type === mvccpb.EventType.DELETE ? (prevKv?.lease ?? 0n) : 0n;
+      // Only the deletion of a key whose lease has ended is allowed. `endedLease` saves asking again for each key of the same lease.
       if (lease === 0n || (lease !== endedLease && (await source.leaseTimeToLive(lease)).grantedTTL > 0)) throw sourceModifiedError(kv);
       endedLease = lease;
       await writer.add([{ key: kv.key, value: undefined }]);
@@ -94,6 +95,7 @@ async function copyExpirations({ source, writer, revision, signal }: SwitchOptio
   throw new CommandError('failed', 'the cutover was interrupted: run this command again');
 }
 
+/** Returns the current revision, which the header of any read carries. */
 export async function revisionOf(client: Client): Promise<number> {
   return (await client.get('foo', { limit: 1 })).header?.revision ?? 0;
 }

@@ -29,6 +29,10 @@ export class MirrorWriter {
   readonly #keys = new Set<string>();
   /** Keys with different create revisions never share a transaction, which would give them the same create revision. */
   #createRevision: number | undefined;
+  /**
+   * The queue jobs in the pending transaction. Jobs of one group that share a revision run in key order, so a job with a smaller key
+   * has to wait for the next transaction.
+   */
   readonly #groups = new BatchedGroups();
 
   /** `write` sends one transaction. */

@@ -46,8 +46,11 @@ export async function runMirror(host: Host, globals: Globals, destination: strin
   await firstRemoteRequest(target.status(target.endpoints[0] ?? destination), 'dest');
   const newPrefix = flags.destPrefix === false ? EMPTY : utf8(flags.destPrefix || (flags.prefix ?? ''));
   const indexes = new MirroredIndexes({ client: source, prefix }, { client: target, prefix: newPrefix });
+  // The gate refuses writes that would leave a secondary index at the destination out of date. The fence keeps a write that has timed
+  // out from being applied after later ones.
   const gate = new IndexGate(host, target, { ...flags, copiesIndexes: (name) => indexes.has(name) });
   await using fence = new MirrorFence(gate.client, signal);
+  // Within one cluster, a destination inside the source prefix would make the mirror copy its own writes forever.
   if (compareBytes(newPrefix.subarray(0, prefix.length), prefix) === 0 && (await fence.isSameCluster(source)))
     throw usage(
       'the source and the destination are the same cluster: to copy keys within a cluster, use --prefix with a different --dest-prefix',
@@ -109,6 +112,7 @@ export function remoteGlobals(host: Host, globals: Globals, destination: string,
   };
 }
 
+/** Where the keys go: `prefix` at the source becomes `newPrefix` at the destination, to which `writer` writes. */
 interface Route {
   readonly prefix: Uint8Array;
   readonly newPrefix: Uint8Array;
@@ -117,6 +121,7 @@ interface Route {
   readonly indexes?: MirroredIndexes;
 }
 
+/** Copies the keys of a source and follows its changes. `make-mirror` and `mirror --from` share it. */
 export class Mirror {
   /** The last source revision that is fully applied at the destination, or 0 if there is none. */
   revision = 0;
@@ -176,6 +181,7 @@ export class Mirror {
   async #apply(events: readonly Event[]): Promise<void> {
     const { indexes, writer } = this.#route;
     const changes = events.map((event) => this.#changeOf(event));
+    // Before a new definition of indexes is copied, all earlier changes are written, so that the two sides can be compared.
     for (const name of indexes?.namesDefinedBy(changes) ?? []) {
       const revision = events[0]?.kv?.modRevision ?? 0;
       await writer.flush();
@@ -188,6 +194,7 @@ export class Mirror {
   #changeOf({ kv, type }: Event): Change {
     const key = this.#destinationKey(kv?.key ?? EMPTY);
     if (kv === undefined || type === mvccpb.EventType.DELETE) return { key, value: undefined };
+    // A new leased key may be a waiter for a lock, whose place in the queue is its create revision.
     const joinsQueue = isLeased(kv) && kv.createRevision === kv.modRevision;
     return { key, value: kv.value, createRevision: joinsQueue ? kv.createRevision : undefined };
   }

@@ -24,7 +24,7 @@ export function forTerminal(data: string | Uint8Array, { isStyled = false }: Wri
   return text.replace(controls, (character) => (isStyled && (character === '\x1b' || character === '\r') ? character : escape(character)));
 }
 
-/** JSON stays valid, because every control character that it may contain gets the form \uNNNN. */
+/** Writes C0 controls and raw bytes as \xNN, and all other characters as \uNNNN. JSON text has none of the former, so it stays valid. */
 function escape(character: string): string {
   const code = character.charCodeAt(0);
   const isByte = code < 0x20 || (code >= 0xdc80 && code <= 0xdcff);
@@ -34,6 +34,7 @@ function escape(character: string): string {
 /** Returns a message as one printable line of bounded length. Its end is kept, because that is where the remedy is. */
 export function messageLine(message: string): string {
   const line = message.replace(/\s+/g, ' ');
-  const [omitted, half] = [line.length - MAX_MESSAGE_CHARACTERS, MAX_MESSAGE_CHARACTERS / 2];
+  const omitted = line.length - MAX_MESSAGE_CHARACTERS;
+  const half = MAX_MESSAGE_CHARACTERS / 2;
   return forTerminal(omitted <= 0 ? line : `${line.slice(0, half)}… (${omitted} characters omitted) …${line.slice(-half)}`);
 }

@@ -60,13 +60,16 @@ export async function runHandler(handler: Handler, host: Host, globals: Globals,
   if (output.failure !== undefined) throw new CommandError('failed', output.failure);
 }
 
-/** The library's advice names its options. For the client's errors, the program has advice that names flags. */
+/**
+ * Rethrows an error of the library in the terms of the command line. The library's advice names its own options, so a client error is
+ * unwrapped, and `program.ts` then adds advice that names flags.
+ */
 function throwForCommand(error: unknown): never {
   if (error instanceof CursorError) throw usage('--cursor: this is not the cursor of a page; copy it from the output of "queue jobs"');
   throw error instanceof KvError && error.cause instanceof ClientError ? error.cause : error;
 }
 
-/** With the option `steps`, it sees the jobs of both kinds. */
+/** Opens a queue with the option `steps`, so that it sees both plain jobs and those that run in steps. */
 function queueOf(kv: Store, name: string): Queue<Uint8Array, Uint8Array> {
   return kv.queue(name, bytes, { results: bytes, steps: true });
 }
@@ -164,7 +167,8 @@ export const listJobs: Handler = ([name = '', only], { group, limit: limitText, 
 
 function searchJobs(name: string, text: string, limit: number, isWanted: (job: Job) => boolean): ReturnType<Handler> {
   return async (kv, client) => {
-    const [queue, found] = [queueOf(kv, name), new Map<string, Job>()];
+    const queue = queueOf(kv, name);
+    const found = new Map<string, Job>();
     for await (const { ids } of findJobIds(new QueueKeys(name, true), readerOf(client), text)) {
       for (const job of await Promise.all(ids.map((id) => queue.get(id))))
         if (job !== undefined && job.state !== 'done' && isWanted(job)) found.set(job.id, job);
@@ -191,7 +195,8 @@ export const showJob: Handler =
 
 export const retryJobs: Handler = ([name = '', ...ids], flags) => {
   const { all = false } = flags;
-  if (all === ids.length > 0) throw usage('queue retry needs either the IDs of dead jobs or --all');
+  const hasIds = ids.length > 0;
+  if (all === hasIds) throw usage('queue retry needs either the IDs of dead jobs or --all');
   return async (kv, client) => {
     const queue = queueOf(kv, name);
     if (!all) return changeEach(name, ids, 'retried', 'dead job', (id) => queue.retry(id));
@@ -221,7 +226,8 @@ async function changeEach(
   kind: string,
   change: (id: string) => Promise<boolean>,
 ): Promise<Output> {
-  const [unique, missing] = [new Set(ids), [] as string[]];
+  const unique = new Set(ids);
+  const missing: string[] = [];
   for (const id of unique) if (!(await change(id))) missing.push(id);
   const hint = missing.some((id) => id.includes('\\')) ? ', and with "-w json" it gives their exact IDs' : '';
   const failure = `queue "${safe(name)}" has no ${kind} ${missing.map((id) => `"${safe(id)}"`).join(', ')}; "distrokv queue jobs" lists its jobs${hint}`;

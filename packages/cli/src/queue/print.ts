@@ -27,7 +27,7 @@ export interface Style {
 
 type Row = (string | number)[];
 
-/** It also escapes backslashes, so that different names never print alike. */
+/** Escapes unprintable characters. It also escapes backslashes, so that different names never print alike. */
 export const safe = (text: string): string => escapeBytes(utf8(text.replaceAll('\\', '\\\\')));
 
 /** `JSON.stringify` escapes only the controls below U+0020, but a terminal acts on others too. */

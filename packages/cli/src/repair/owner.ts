@@ -7,8 +7,9 @@ import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 
 /**
- * Throws CommandError `failed`. It goes by the file that each start rewrites, or else by the lock, because a member that
- * runs as root may well have a volume that belongs to another user.
+ * Throws CommandError `failed` if root runs the command on another user's member. That user is the owner of STARTS, a file that each
+ * start rewrites, or else of the lock. The owner of the directory would not do, because a member that runs as root may have a volume
+ * that belongs to another user.
  */
 export async function checkOwner(host: Host, dataDirectory: string): Promise<void> {
   if (process.geteuid?.() !== 0) return;

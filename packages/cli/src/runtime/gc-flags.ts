@@ -30,6 +30,7 @@ export function gcFlags(version: string, limitBytes: number = Infinity): readonl
 /** The growth of the heap at which a server that is short of memory, or has CPU time to spare, collects. */
 const EARLY_PERCENT = 30;
 
+/** How far the heap may grow beyond its size after a full collection, before the next one starts. */
 const growthPercent = (limitBytes: number, isNearLimit: boolean): number =>
   limitBytes < LOW_MEMORY_BYTES ? 50 : isNearLimit ? EARLY_PERCENT : 150;
 
@@ -47,6 +48,7 @@ export function heapGrowthFlags(
   { isBusy, isNearLimit }: { readonly isBusy: boolean; readonly isNearLimit: boolean },
 ): readonly string[] {
   const percent = growthPercent(limitBytes, isNearLimit);
+  // A quiet server starts to collect at a growth of `EARLY_PERCENT`, which the flag expresses as a share of the allowed growth.
   const trigger = isBusy || percent === EARLY_PERCENT ? 0 : (100 * EARLY_PERCENT) / percent;
   return [`--heap-growing-percent=${percent}`, `--incremental-marking-soft-trigger=${trigger}`];
 }

@@ -50,9 +50,10 @@ const SMALL_HEAP_BYTES = 40 << 20;
 
 const GROWTH_PERIOD_MS = 500;
 /**
- * A server counts as busy until this many checks have passed without a full collection. The check after an early one therefore stops
- * them for ten seconds, which bounds their cost under any load. The event loop's utilization would not do, because it is also high on
- * a quiet server that waits for a CPU. Nor would CPU time, which stays low on a busy server that is at its CPU limit.
+ * A server counts as busy until this many checks have passed without a full collection. So each early collection turns early
+ * collections off for ten seconds, which bounds their cost under any load. The event loop's utilization would be a poor measure,
+ * because it is also high on a quiet server that waits for a CPU. So would CPU time, which stays low on a busy server that is at its
+ * CPU limit.
  */
 const BUSY_CHECKS = 20;
 /** The fraction of the memory limit above which V8 lets less garbage accumulate. */
@@ -61,6 +62,7 @@ const NEAR_LIMIT_SHARE = 0.7;
 const forcedShare = (limitBytes: number): number => (limitBytes < LOW_MEMORY_BYTES ? 0.8 : 0.9);
 /** The minimum amount of possible garbage that justifies a collection, as a fraction of the memory limit. */
 const MIN_GARBAGE_SHARE = 1 / 32;
+/** The minimum growth of the RSS that justifies a collection, as a fraction of the memory limit. */
 const MIN_RSS_GROWTH_SHARE = 1 / 128;
 
 export interface MemoryHost {
@@ -93,6 +95,7 @@ export function idleCollector(host: MemoryHost, periodMs: number): () => void {
     if (idleChecks === 0) checksUntilCollection = IDLE_CHECKS;
     const isDue = idleChecks === checksUntilCollection;
     if (isDue) checksUntilCollection *= 2;
+    // Collect after a recent burst, or, when a collection is due, if the process is still much larger than at its start.
     const hasGrown = rss - lowestRss >= MIN_GROWTH_BYTES || (isDue && rss - initialRss >= MIN_GROWTH_BYTES);
     if (idleChecks > 0 && hasGrown && heapUsed <= MAX_HEAP_BYTES) {
       host.collect(heapUsed < SMALL_HEAP_BYTES);
@@ -138,6 +141,7 @@ export function limitCollector(host: MemoryHost, limitBytes: number): () => void
     // Dead buffers are counted until they are swept, some time after the collection that found them.
     liveBytes = Math.min(liveBytes, heapUsed + external);
     lowestRss = Math.min(lowestRss, rss);
+    // The process must be near its limit, have grown, hold enough possible garbage, and have a heap that is quick to collect.
     return (
       rss >= limitBytes * forcedShare(limitBytes) &&
       (limitBytes < LOW_MEMORY_BYTES || rss - lowestRss >= limitBytes * MIN_RSS_GROWTH_SHARE) &&

@@ -15,6 +15,7 @@ import { CommandError } from '../errors.ts';
 export async function ensureSelfSignedCertificates({ fs, clock }: Env, config: ServerConfig, years: number): Promise<void> {
   const { clientTls, peerTls, listenClientUrls, advertiseClientUrls, listenPeerUrls, initialAdvertisePeerUrls } = config;
   if (clientTls?.isSelfSigned !== true && peerTls?.isSelfSigned !== true) return;
+  // This is called only for its errors, so that no certificate is written into a directory that the member cannot use.
   await hasStartedBefore(fs, config.dataDirectory, config.configuredPaths);
   const ensure = async (tls: TlsConfig | undefined, urls: readonly EndpointUrl[]): Promise<void> => {
     if (tls?.isSelfSigned !== true || (await hasValidCertificate(tls, clock.wallMs()))) return;

@@ -71,10 +71,13 @@ export function parseConfig(contents: string, path: string): readonly RawSetting
   }
 }
 
-/** YAML takes a no-break space for a letter, and then reports a consequence, often on another line. */
+/**
+ * Adds a hint if a key has an invisible character. YAML takes a no-break space for a letter, and then reports a consequence of that,
+ * often on another line.
+ */
 function withInvisibleCause(error: CommandError, text: string): CommandError {
   for (const [i, line] of text.split('\n').entries()) {
-    // The indentation, the key, and the character after its colon. The value may be a password.
+    // Search only the indentation, the key, and the character after its colon, because the value may be a password.
     const invisible = invisibleCharacterIn(/^[^#:'"]*(:.?)?/u.exec(line)?.[0] ?? '');
     if (invisible !== undefined)
       return usage(`${error.message}; line ${i + 1} contains ${invisible}: replace it with an ordinary space, or remove it`);
@@ -105,7 +108,10 @@ function parseYaml(text: string, path: string): readonly RawSetting[] {
   });
 }
 
-/** An unknown section is otherwise ignored, with the protections in it. One that an alias names takes effect there. */
+/**
+ * Throws if an unknown section contains a security or backup setting (a "protection"), which would be ignored with it. A section that a
+ * YAML alias refers to is exempt, because its settings take effect where the alias is.
+ */
 function rejectUnknownSection(pair: Pair<unknown, unknown>, aliases: ReadonlySet<string | undefined>, location: string): void {
   const section = keyOf(pair);
   if (!isMap(pair.value) || aliases.has(pair.value.anchor) || section === '<<' || sections.has(section) || kindOf(section)) return;
@@ -132,8 +138,8 @@ function keyOf({ key }: Pair<unknown, unknown>): string {
 }
 
 /**
- * Returns the entries of a mapping with lowercase keys. As in etcd, a key with an empty value is ignored, even if it is
- * unknown. An empty protection is kept, to be refused.
+ * Returns the entries of a mapping with lowercase keys. As in etcd, a key with an empty value is ignored, even if it is unknown. An
+ * empty setting that would turn on a protection, such as `backup-to`, is kept so that it can be refused later.
  */
 function entriesOf(mapping: unknown): [string, unknown][] {
   const filled = Object.entries(mapping as object).filter(([key, value]) => value !== null || isSwitch(key.toLowerCase()));

@@ -144,9 +144,13 @@ export function buildServerSetup(settings: Settings, hostAddress: string, variab
   };
 }
 
-/** A member that takes the place of an etcd without `--data-dir` must not start empty beside that etcd's data. */
+/**
+ * Returns NAME.distrokv. Throws if that holds no member yet and etcd's default directory does, because a member that replaces that etcd
+ * must not start empty beside its data.
+ */
 function defaultDataDirectory(name: string): string {
-  const [own, etcds] = [`${name}.distrokv`, `${name}.etcd`];
+  const own = `${name}.distrokv`;
+  const etcds = `${name}.etcd`;
   if (existsSync(`${own}/VERSION`) || !existsSync(`${etcds}/member`)) return own;
   throw usage(
     `data-dir: ${resolve(etcds)} has the data of an etcd, in a different format; stop etcd, then convert it: distrokv snapshot restore ${etcds}/member/snap/db --skip-hash-check --name ${name}; or pass --data-dir ${own} to start empty`,
@@ -166,7 +170,8 @@ function auditLogOf(read: SettingsReader): ServerConfig['auditLog'] {
 }
 
 function autoMembershipOf(read: SettingsReader, name: string): ServerConfig['autoMembership'] {
-  const [membersFile, stopWaitMs] = [read.text('members-file'), read.duration('stop-wait')];
+  const membersFile = read.text('members-file');
+  const stopWaitMs = read.duration('stop-wait');
   if (membersFile === undefined) {
     if (stopWaitMs !== undefined) throw usage('stop-wait requires --members-file');
     return undefined;
@@ -320,6 +325,7 @@ function autoCompaction(read: SettingsReader, isAutoQuota: boolean): { readonly 
   if (count !== undefined) return { autoCompaction: { mode, retention: count } };
   const ms = tryParseDuration(text);
   if (ms === undefined) throw usage(`auto-compaction-retention: ${JSON.stringify(text)} is not a number of revisions`);
+  // etcd takes the nanoseconds of the duration for the number of revisions.
   const retention = Math.min(ms * 1e6, Number.MAX_SAFE_INTEGER);
   read.warn(
     'auto-compaction-retention',

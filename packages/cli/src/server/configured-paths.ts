@@ -1,5 +1,5 @@
-// Lists the files and directories that a server's settings name. A member with one volume keeps them in its data directory,
-// where they must not pass for another program's data.
+// Lists the files and directories that a server's settings name. A member refuses to make its first start in a data directory that
+// holds another program's files. With only one volume, its own configured files are there too, so that check needs this list.
 import { realpathSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { DirectoryBackupTarget } from '@distrokv/server';
@@ -21,13 +21,14 @@ export function configuredPathsOf(settings: Settings, { config, logOutputs }: Se
     jwt?.publicKeyFile,
     backupFolder,
   ];
-  // Either side may be spelled through a symbolic link.
+  // A configured path and the data directory may each be spelled through symbolic links. So the list has every spelling of each path,
+  // also as seen through the configured spelling of the data directory.
   const data = resolve(config.dataDirectory);
   const spellings = paths.flatMap((path) => (path ? spellingsOf(resolve(path)) : []));
   return [...new Set([...spellings, ...spellings.map((path) => join(data, relative(realPathOf(data), path)))])];
 }
 
-/** Returns the path as it is, and with the links in each of its beginnings resolved. */
+/** Returns the path itself, and one variant for each of its leading parts, in which the symbolic links of that part are resolved. */
 function spellingsOf(path: string): string[] {
   if (dirname(path) === path) return [path];
   return [realPathOf(path), ...spellingsOf(dirname(path)).map((parent) => join(parent, basename(path)))];

@@ -1,4 +1,5 @@
-// Rejects settings that ask for a protection which would not take effect.
+// Rejects a protection that was asked for but would not take effect. A protection is a setting that secures the member or its data,
+// such as a root password, the verification of certificates or a backup.
 //
 // As in etcd, a config file hides flags and variables, an unknown key or variable is ignored, and an empty value selects
 // the default. A member that lost its password or its backup in one of these ways would still look healthy.
@@ -8,8 +9,8 @@ import { type RawSetting, type ServerFlag, type ServerFlagName, findServerFlag }
 import { nearestSetting } from './unknown-setting.ts';
 
 /**
- * The settings that turn on a protection which etcd lacks, each with the names that people guess for it. The first match
- * counts.
+ * The "switches": settings that turn on a protection which etcd lacks. Each has a pattern for the wrong names that people guess for it.
+ * The first match counts.
  */
 const SWITCHES: ReadonlyMap<ServerFlagName, RegExp> = new Map([
   ['backup-key-file', /^backup.?(encryption.?)?keys?.?(file|path)?$/i],
@@ -46,7 +47,7 @@ export function isSwitch(name: string): boolean {
 }
 
 export function isProtection({ name, group }: ServerFlag): boolean {
-  // Writes wait unless that setting says otherwise, so nothing is lost with it.
+  // This setting is on by default, so ignoring it cannot weaken anything.
   if (name === 'backup-wait') return false;
   return group === 'backup' || SWITCHES.has(name) || RESTRICTIONS.has(name);
 }
@@ -79,11 +80,15 @@ export function rejectLostProtections(
   }
 }
 
+/** Whether the value asks for something: it is not empty, not the default, and not false. */
 export function turnsOn({ kind, shownDefault }: ServerFlag, value: string): boolean {
   return value !== '' && value !== shownDefault && !(kind === 'boolean' && parseBoolean(value) === false);
 }
 
-/** Scripts around etcd have variables of their own, such as ETCD_BACKUP_DIR and Bitnami's ETCD_ROOT_PASSWORD. */
+/**
+ * Returns the setting that an unknown name was probably meant to be. An ETCD_ variable must be a near misspelling, or name the backup
+ * key, because scripts around etcd have variables of their own, such as ETCD_BACKUP_DIR and Bitnami's ETCD_ROOT_PASSWORD.
+ */
 function intendedName({ flag, source }: RawSetting): string | undefined {
   const guessed = [...SWITCHES].find(([, pattern]) => pattern.test(flag))?.[0];
   if (guessed === 'backup-key-file') return guessed;

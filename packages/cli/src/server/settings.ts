@@ -1,6 +1,7 @@
 // Collects a server's settings in etcd's order of precedence: flags, then DISTROKV_* and ETCD_* environment variables,
 // then defaults. If a config file is given, it is the only source, and flags and environment variables are ignored.
-// The backup key file applies from any source, and any other protection that would be ignored is an error.
+// There are two exceptions: the backup key file applies from any source, and it is an error if any other security or backup setting
+// (a "protection") would be ignored.
 // Values remain strings here. `config.ts` validates them, so the same rules apply to every source.
 import { existsSync } from 'node:fs';
 import { withoutFileMarks } from '@distrokv/base';
@@ -124,8 +125,9 @@ function readEnvironment(env: SettingsSources['env']): Record<'values' | 'unknow
 }
 
 /**
- * Removes what a file from Windows leaves in a variable, unless something may already depend on it: the cluster's ID, a
- * stored password, or a directory. Otherwise a member would start empty next to its data.
+ * Removes the byte order mark or carriage return that a file from Windows leaves in a variable. The value stays verbatim if something
+ * may already depend on it: the cluster's ID, a stored password, or an existing path. A member could otherwise start empty next to its
+ * data.
  */
 function variableValue(flag: string, verbatim: string): string {
   const value = withoutFileMarks(verbatim);

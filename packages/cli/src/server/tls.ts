@@ -37,7 +37,10 @@ export function tlsOf(read: SettingsReader, prefix: '' | 'peer-', dataDirectory:
   };
 }
 
-/** With this gate of etcd, a member that has several addresses connects from the advertised one, which its certificate names. */
+/**
+ * Implements etcd's feature gate SetMemberLocalAddr: a member that has several addresses connects to its peers from the advertised one,
+ * which its certificate names. Loopback and wildcard addresses are skipped.
+ */
 function localAddressOf(read: SettingsReader): Pick<TlsConfig, 'localAddress'> {
   const [, value = 'false'] = /\bSetMemberLocalAddr *= *(\w+)/.exec(read.text('feature-gates') ?? '') ?? [];
   const hosts = (read.urls('initial-advertise-peer-urls') ?? read.urls('listen-peer-urls') ?? []).map(({ host }) => host);

@@ -27,7 +27,7 @@ export async function withProgress<T>(
       await timers.yield();
       if (signal.aborted) throw interrupted();
     }, signal);
-    // The bar needs a terminal, and stands still while the result is checked.
+    // Reports of file activity complement the bar, which appears only on a terminal, and stands still while the result is checked.
     return await withActivityReports(host, working, { beforeLine: () => bar.end() });
   } catch (error) {
     throw signal.aborted && codeOf(error) === 'cancelled' ? interrupted() : error;

@@ -34,6 +34,7 @@ interface Limits {
 
 /** The longest prefix that can have a quota. */
 const MAX_PREFIX_BYTES = 1024;
+const ENDS_IN_PUNCTUATION = /[!-/:-@[-`{-~]$/;
 
 export async function runTenantAdd(
   host: Host,
@@ -45,7 +46,9 @@ export async function runTenantAdd(
   const { name, inlinePassword } = splitNewUser(argument, flags);
   if (name === '') throw usage('missing tenant name: use "distrokv tenant add NAME"');
   if (inlinePassword === '') throw usage(`empty password for ${nameText(name)}: give one, or use --no-password`);
-  const [named, initial] = [limitsOf(flags), limitsOf({ ...defaults, ...flags })];
+  // An existing quota or rate limit changes only where a flag names it. A new one takes the defaults for the rest.
+  const named = limitsOf(flags);
+  const initial = limitsOf({ ...defaults, ...flags });
   const format = await loadFormat(globals.format ?? 'simple', globals);
   await withClients(globals, async (clients) => {
     const { auth, client } = clients;
@@ -95,7 +98,7 @@ function limitsOf(flags: LimitFlags): Limits {
 
 function checkNewPrefix(host: Host, tenancy: Tenancy, tenant: Tenant): void {
   const [name, prefix] = [nameText(tenant.name), goQuote(tenant.prefix)];
-  if (!/[!-/:-@[-`{-~]$/.test(Buffer.from(tenant.prefix).toString('latin1')))
+  if (!ENDS_IN_PUNCTUATION.test(Buffer.from(tenant.prefix).toString('latin1')))
     throw usage(`the prefix ${prefix} would also cover the keys of longer names: end it with a separator, such as "/"`);
   if (tenant.prefix.length > MAX_PREFIX_BYTES) throw usage(`the prefix is longer than ${MAX_PREFIX_BYTES} bytes: choose a shorter one`);
   if (tenancy.roles.get(tenant.name)?.length)

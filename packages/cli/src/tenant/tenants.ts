@@ -60,7 +60,10 @@ export function tenantOf(name: string, prefix: Uint8Array, limits: quotapb.ListQ
   return { name, prefix, quota: quotaOf(prefix, limits), rateLimit: limits.rateLimits.find(isOwn), usage: limits.userUsage.find(isOwn) };
 }
 
-/** A role may have been given further prefixes. Its own is then `NAME/`, or else the only one with a quota. */
+/**
+ * Returns the prefix that makes a role a tenant, or undefined. That is the only prefix that the role may read and write. If it has
+ * several, it is `NAME/`, or else the only one with a quota.
+ */
 function ownPrefix(name: string, permissions: readonly authpb.Permission[], limits: quotapb.ListQuotasResponse): Uint8Array | undefined {
   const prefixes = permissions.filter(isWritablePrefix).map(({ key }) => key);
   const named = prefixes.filter((prefix) => equalBytes(prefix, utf8(`${name}/`)));

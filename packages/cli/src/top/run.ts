@@ -20,8 +20,11 @@ const REFRESH_MS = 1_000;
 /** The number of samples to keep, which is more than a sparkline can show. */
 const MAX_SAMPLES = 180;
 /** ANSI sequences that switch to the alternate screen and hide the cursor, and that undo both. */
-const [ENTER_ALT_SCREEN, LEAVE_ALT_SCREEN] = ['\x1b[?1049h\x1b[?25l', '\x1b[?25h\x1b[?1049l'];
-const [CURSOR_HOME, CLEAR_LINE, CLEAR_BELOW] = ['\x1b[H', '\x1b[K', '\x1b[J'];
+const ENTER_ALT_SCREEN = '\x1b[?1049h\x1b[?25l';
+const LEAVE_ALT_SCREEN = '\x1b[?25h\x1b[?1049l';
+const CURSOR_HOME = '\x1b[H';
+const CLEAR_LINE = '\x1b[K';
+const CLEAR_BELOW = '\x1b[J';
 
 export interface TopFlags extends LevelFlags {
   readonly byConnection?: boolean;
@@ -140,6 +143,7 @@ async function* clusterViews(connection: Connection, endpoint: string, signal: A
   let history: StatusHistory | undefined;
   let samples: readonly Sample[] = [];
   for await (const event of statusEvents(connection, endpoint, signal)) {
+    // A `past` event has the earlier samples, a `sample` has the metrics of one more interval, and a `pulse` is the current status.
     if (event.kind === 'past') [history, samples] = [event, event.samples];
     else if (event.kind === 'sample') samples = [...samples, event].slice(-MAX_SAMPLES);
     else if (event.kind === 'pulse' && history !== undefined) yield { history, status: event, samples };

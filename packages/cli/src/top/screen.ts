@@ -24,6 +24,7 @@ export interface ClusterView {
   readonly samples: readonly Sample[];
 }
 
+/** A member's row draws the newest entries of its Raft log, each as one character (a cell) that shows how far it has got. */
 const MAX_CELLS = 30;
 /** If fewer log cells than this would fit, the disk column is dropped instead. */
 const MIN_CELLS_WITH_DISK = 10;
@@ -39,16 +40,16 @@ export function renderScreen({ history, status, samples }: ClusterView, colors: 
   const { headline, detail, steps } = summarizeCluster(conditionOf(history.from, status));
   const { rows, newest } = logTable(status);
   const hasDisks = columns >= MEMBER_WIDTH + MIN_CELLS_WITH_DISK + LAG_WIDTH + DISK_WIDTH;
-  const count = Math.max(1, Math.min(MAX_CELLS, columns - MEMBER_WIDTH - LAG_WIDTH - (hasDisks ? DISK_WIDTH : 0)));
+  const cellCount = Math.max(1, Math.min(MAX_CELLS, columns - MEMBER_WIDTH - LAG_WIDTH - (hasDisks ? DISK_WIDTH : 0)));
   const margin = ' '.repeat(Math.max(2, Math.min(MEMBER_WIDTH - 1, columns - legend.length)));
   const chart = (name: string, value: (sample: Sample) => number | undefined, format: (value: number) => string): string =>
-    renderSparkline(name, samples.slice(-count).map(value), count, format);
+    renderSparkline(name, samples.slice(-cellCount).map(value), cellCount, format);
   return [
     ...renderSpans(headline, colors, columns).map((line) => colors.bold(line)),
     ...renderSpans(detail, colors, columns),
     ...steps.flatMap((step, i) => renderSpans(step, colors, columns - 5).map((line, j) => (j === 0 ? `  ${i + 1}. ` : '     ') + line)),
     '',
-    ...rows.map((row) => renderRow(hasDisks ? row : { ...row, disk: '' }, newest, count, colors)),
+    ...rows.map((row) => renderRow(hasDisks ? row : { ...row, disk: '' }, newest, cellCount, colors)),
     ...wrap(legend, columns - 2)
       .split('\n')
       .map((line) => colors.dim(margin + line)),
@@ -63,6 +64,7 @@ export function renderScreen({ history, status, samples }: ClusterView, colors: 
   ];
 }
 
+/** Wraps the spans as one text, and then colors each by its tone. In the other order, color codes would count toward the width. */
 function renderSpans(spans: readonly Span[], colors: Colors, columns: number): string[] {
   const texts = spans.map((span) => sanitize(plainText([span])));
   const whole = wrap(texts.join(''), columns);

@@ -67,6 +67,7 @@ function sendRequest(
   body?: string,
 ): Promise<http.IncomingMessage> {
   const target = parseEndpoint(endpoint);
+  // The lookahead keeps the host of "localhost:2379" from being taken for a scheme.
   const [, scheme = tls ? 'https' : 'http'] = /^\s*(\w+):(?!\d)/.exec(endpoint) ?? [];
   const socketPath = socketPathOf(target);
   const url = new URL(path, `${scheme.endsWith('s') ? 'https' : 'http'}://${socketPath === undefined ? target : 'localhost'}`);

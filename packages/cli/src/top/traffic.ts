@@ -15,6 +15,7 @@ const RATE_COLUMNS = 11;
 const [MIN_NAME_COLUMNS, MAX_NAME_COLUMNS] = [8, 34];
 
 function ratesOf({ windowMs }: pb.TrafficResponse, counts: pb.TrafficCounts | undefined): Rates {
+  // Per second, rounded to one decimal.
   const rate = (count = 0): number => Math.round((count * 10_000) / windowMs) / 10;
   return [rate(counts?.reads), Math.round(rate(counts?.readBytes)), rate(counts?.writes), Math.round(rate(counts?.writeBytes))];
 }
@@ -51,6 +52,8 @@ export function renderTraffic(traffic: pb.TrafficResponse, { colors, hex, column
     return line(name, [formatNumber(reads), sizeText(readBytes), formatNumber(writes), sizeText(writeBytes)]);
   };
   const head = (title: string): string => colors.bold(line(title, ['reads/s', 'read/s', 'writes/s', 'written/s']));
+  // Three lines go to the two headings and the gap between the tables. The clients get half of the rest, or more if the prefixes need
+  // less, and the prefixes get what remains.
   const spareLines = lines - notes.length - 3;
   const clientRows = Math.max(1, Math.floor(spareLines / 2), spareLines - prefixes.length);
   const prefixRows = Math.max(1, spareLines - Math.min(clientRows, clients.length));

@@ -1,5 +1,6 @@
 // Implements `export`, which writes the keys under a prefix as JSON Lines. All keys and values are from one revision.
-// The rows are in key order, except that the jobs of groups come last, in the order in which `import` must create them.
+// The rows are in key order, with one exception. The jobs of a group in a job queue run in the order of their creation, so they come
+// last, sorted by create revision, and `import` creates them in that order.
 import { createWriteStream } from 'node:fs';
 import { rename, rm, stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
@@ -89,7 +90,10 @@ async function* exportChunks(
   }
 }
 
-/** Expiries are not versioned, so these are the current ones. The result is empty if no key expires. */
+/**
+ * Returns the expiry of each pair, from its lease or, if it has the marker `KEY_EXPIRY_LEASE`, from its own TTL. Expiries are not
+ * versioned, so these are the current ones. The result is empty if no key expires.
+ */
 async function expiriesOf(client: Client, pairs: readonly mvccpb.KeyValue[]): Promise<Expiry[]> {
   if (pairs.every(({ lease }) => lease === 0n)) return [];
   const expiring = pairs.filter(({ lease }) => lease === KEY_EXPIRY_LEASE);

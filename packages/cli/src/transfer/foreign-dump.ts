@@ -1,7 +1,8 @@
-// Recognizes the JSON dumps of etcd and Consul, which hold base64 where ours hold text.
+// Recognizes the JSON dumps of etcd and Consul, which hold base64 where our exports hold text. `import` refuses them, and prints a jq
+// command that converts them.
 //
-// A dump that was decoded keeps its other fields, and words such as "true" are valid base64. So every row must be encoded, and at
-// least one must look it.
+// A field such as `mod_revision` is no proof, because a dump that someone has decoded keeps it. Nor is valid base64, which words such
+// as "true" are too. So every row must have both, and at least one row must also look encoded: it is padded, or decodes to text.
 import { isUtf8 } from 'node:buffer';
 import { LineError, type RawRow } from './row.ts';
 
@@ -11,6 +12,7 @@ const ETCD_NOTE =
   '. That command leaves out the keys on a lease, such as locks, ' +
   'because a dump lacks their TTLs. To copy them too, run "distrokv export" against etcd instead';
 
+/** `marker` is a numeric field that each row of such a dump has, and `encoded` are its fields in base64. `filter` is for jq. */
 const DUMPS = [
   { store: 'etcd', marker: 'mod_revision', encoded: ['key', 'value'], filter: ETCD_FILTER, note: ETCD_NOTE },
   { store: 'Consul', marker: 'flags', encoded: ['value'], filter: 'select(.key?) | {key, value_base64: .value}', note: '' },
@@ -22,6 +24,7 @@ const isNumber = (field: unknown): boolean => typeof field === 'number' || (type
 const decode = (field: unknown): Buffer => Buffer.from(typeof field === 'string' ? field : '', 'base64');
 
 export class ForeignDump {
+  /** The kinds of dump that all rows so far are consistent with. */
   #candidates: readonly (typeof DUMPS)[number][] = DUMPS;
   /** The first line whose base64 is padded, or decodes to text. */
   #line: number | undefined;
@@ -32,7 +35,7 @@ export class ForeignDump {
     this.#encoding = encoding;
   }
 
-  /** etcdctl wraps its rows in `kvs`, and omits an empty value. Throws LineError. */
+  /** Examines the next row. etcdctl wraps its rows in `kvs`, and omits an empty value. Throws LineError. */
   add({ line, fields }: RawRow): void {
     if ('Key' in fields && isNumber(fields['Flags']) && !('key' in fields)) throw this.#refusal(line, CONSUL_API);
     if (Array.isArray(fields['kvs'])) for (const each of fields['kvs']) this.#addFields(line, Object(each) as RawRow['fields']);
@@ -48,7 +51,7 @@ export class ForeignDump {
     if (this.#candidates[0]?.encoded.some(looksEncoded) === true) this.#line ??= line;
   }
 
-  /** Call it after the last row, or at one that lacks a field. Throws LineError. */
+  /** Throws LineError if the rows so far are a dump. Call it after the last row, or before rejecting a row for another reason. */
   check(): void {
     const [dump] = this.#candidates;
     if (dump !== undefined && this.#line !== undefined) throw this.#refusal(this.#line, dump);

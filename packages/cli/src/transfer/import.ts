@@ -1,5 +1,5 @@
 // Implements `import`. It reads its input twice: first to check every row, and then to write the rows in batches. A file
-// with groups of jobs is read once more in between, to compare them with those of the store.
+// with the ordered job groups of a queue is read once more in between, to check that importing them would keep their order.
 import { createReadStream, createWriteStream } from 'node:fs';
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -46,7 +46,8 @@ export async function runImport(host: Host, globals: Globals, file: string, flag
   const summary = await withRereadableFile(host, file, (path, size) =>
     withProgress(host, createNodeEnv().timers, 'run the import again to complete it', async (onProgress) => {
       const forEachRow = async (pass: keyof typeof PROGRESS, use: (row: Row & { line: number }) => Promise<void> | void): Promise<void> => {
-        let [fraction, count] = [0, 0];
+        let fraction = 0;
+        let count = 0;
         const found = await encodingOf(path, encoding);
         const text = readText(path, found, (bytes) => (fraction = bytes / size));
         const warn = (line: number, message: string): unknown => pass === 'check' && warnings.push(`${name}, line ${line}: ${message}`);
@@ -78,6 +79,7 @@ export async function runImport(host: Host, globals: Globals, file: string, flag
           const groups = new LiveGroups(client);
           let order = 0;
           if (hasGroups) await forEachRow('compare', (row) => groups.check(row.key, order++));
+          // From here on, `writer` tells the error handler that keys may have been written.
           const current = (writer = await RowWriter.create(gate, largest, dataDir !== undefined));
           await forEachRow('write', (row) => current.add(row));
           await current.finish();

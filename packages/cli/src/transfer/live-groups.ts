@@ -1,20 +1,22 @@
-// Refuses to copy the jobs of a group into a store where that group has moved on, because they would run out of order.
+// Keeps `import` and `backup put` from reordering a job queue. The jobs of a group run in the order in which their keys were created.
 //
-// A copy creates the jobs that the destination lacks, and so places them behind those that it has. That keeps the order as long as the
-// destination has a leading part of the copied jobs, as an interrupted copy leaves it, and has them under the same keys.
+// A copy creates the jobs that the destination lacks, which places them behind those that it already has. That is correct if the
+// destination has only the first few of the copied jobs, as after an interrupted copy, and has them under the same keys. Otherwise the
+// group has "moved on" there, for example because its first job has finished, and the copy is refused.
 import { compareBytes, equalBytes, quote, utf8 } from '@distrokv/base';
 import type { Client } from '@distrokv/client';
 import { QueueKeys, REQUEUED_TURN, readGroupedJob } from '@distrokv/queue-store';
 import { CommandError } from '../errors.ts';
 import { pairsWithPrefix } from '../mirror/mirror-pages.ts';
 
+/** A job's position within its group in the copy. */
 interface Place {
   readonly order: number;
   readonly key: Uint8Array;
 }
 
 interface LiveQueue {
-  /** The keys of its grouped jobs, by ID. Each worker of the queue holds as much. */
+  /** The keys of the destination's grouped jobs, by ID. They fit in memory, because each worker of the queue holds as much. */
   readonly jobs: Map<string, Uint8Array>;
   /** For each group that has jobs, the first copied job that the destination lacks, and the last one that it has. */
   readonly groups: Map<string, { firstAbsent?: Place; lastPresent?: Place }>;
@@ -47,8 +49,10 @@ export class LiveGroups {
     if (group.firstAbsent && group.lastPresent && isBefore(group.firstAbsent, group.lastPresent)) throw movedOn(job.queue, job.group.name);
   }
 
+  /** Reads the keys of the grouped jobs that the destination has in this queue. */
   async #read(name: string): Promise<LiveQueue> {
-    const [keys, queue]: [QueueKeys, LiveQueue] = [new QueueKeys(name, true), { jobs: new Map(), groups: new Map() }];
+    const keys = new QueueKeys(name, true);
+    const queue: LiveQueue = { jobs: new Map(), groups: new Map() };
     for (const lane of keys.groupLanes) {
       const pairs = pairsWithPrefix(utf8(keys.lanePrefix(lane)), (key, page) => this.#client.get(key, { ...page, keysOnly: true }));
       for await (const { key } of pairs) {

@@ -33,6 +33,7 @@ export async function* readCsv(start: string, rest: AsyncIterable<string>): Asyn
     on_record: (cells: string[]) => {
       const row = rowOf(header, cells, line);
       line += 1 + (cells.join().match(LINE_BREAKS)?.length ?? 0);
+      // The parser emits whatever this returns, although its types allow only cells. Each row is emitted as a batch of one.
       return (row && [row]) as unknown as string[] | undefined;
     },
   });
@@ -53,13 +54,16 @@ export async function* readCsv(start: string, rest: AsyncIterable<string>): Asyn
   }
 }
 
-/** Throws LineError if the text has a faulty header, or a Markdown fence before it. */
+/**
+ * Finds the first line that has the columns key and value, with any of the delimiters. Throws LineError if that header is faulty, or if
+ * a Markdown fence precedes it.
+ */
 export function headerIn(text: string): Header | undefined {
   let line = 0;
   for (const match of text.matchAll(/([^\r\n]*)(?:\r\n|\r|\n|$)/g)) {
     const [whole, content = ''] = match;
     line++;
-    // It would pass for a title, and the closing fence for a row.
+    // An opening fence would otherwise pass for a title, and the closing fence for a row.
     if (/^\s*```/.test(content)) throw markdownFence(line);
     for (const delimiter of DELIMITERS) {
       const cells = content.split(delimiter);

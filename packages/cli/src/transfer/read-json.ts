@@ -22,6 +22,7 @@ function objectOnLine(chunk: string, start: number): { readonly fields: RawRow['
   }
 }
 
+/** Finds the top-level objects in a sequence of chunks by counting braces outside strings. It also counts lines, for error messages. */
 class ObjectScanner {
   #line = 1;
   #previous = '\n';
@@ -34,7 +35,9 @@ class ObjectScanner {
   /** The part of the current object that was in earlier chunks. */
   #pending = '';
 
+  /** Yields each object that ends in this chunk. A CR LF pair counts as one line break. */
   *push(chunk: string): Generator<RawRow> {
+    // Where the current object starts in this chunk.
     let from = 0;
     for (let i = 0; i < chunk.length; i++) {
       const whole = this.#depth === 0 && this.#previous === '\n' ? objectOnLine(chunk, i) : undefined;

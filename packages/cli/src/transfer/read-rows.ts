@@ -11,8 +11,9 @@ const START_CHARACTERS = 16 << 10;
 const ROUNDED_NUMBER = /^-?\d([.,]\d+)?E\+\d\d$/;
 /** How spreadsheets label a row of sums. A key can have such a name too, so the row is imported. */
 const TOTAL_LABEL = /^\s*((grand |sub)?totals?|sum):?\s*$/i;
+/** Matches the start of an object or an array, or an empty file. A CSV title such as "[draft]" does not match. */
 const JSON_START = /^\s*(\{|\[\s*[[{\]"\d]|\[?\s*$)/;
-/** They are skipped only to find the format. The reader of JSON then refuses them, and that of CSV takes them for a title. */
+/** Comments are skipped only to detect the format. The JSON reader then refuses them, and the CSV reader takes them for a title. */
 const LEADING_COMMENTS = /^(\s*((#|\/\/).*[\r\n]|\/\*([^*]|\*(?!\/))*\*\/))+/;
 const LEASED_ROW =
   'this key was on a lease, and would never expire: give such rows a ttl_ms, remove them, or remove their field lease to keep them forever';
@@ -37,8 +38,10 @@ export async function* readRows(
   }
   const isJson = JSON_START.test(start) || (JSON_START.test(start.replace(LEADING_COMMENTS, '')) && headerIn(start) === undefined);
   const ignored = new Set<string>();
+  // This recognizes a dump of etcd or Consul, and then throws an error that says how to convert it.
   const dump = new ForeignDump(encoding);
-  let [hasRounded, hasTotal] = [false, false];
+  let hasRounded = false;
+  let hasTotal = false;
   const rowOf = (raw: RawRow): Row & { readonly line: number } => {
     if (isJson) dump.add(raw);
     if (!('value' in raw.fields || 'value_base64' in raw.fields)) dump.check();
@@ -48,7 +51,7 @@ export async function* readRows(
       ignored.add(name);
     }
     if (row.ttl === undefined && namesLease(raw)) {
-      // The conversion of a dump also leaves out such rows.
+      // If the file is a dump, report that instead, because its conversion also removes such rows.
       dump.check();
       throw new LineError(raw.line, LEASED_ROW);
     }
@@ -66,7 +69,7 @@ export async function* readRows(
   dump.check();
 }
 
-/** Converting an object or an array to a number can throw. */
+/** Whether the row has a nonzero `lease`. An object or an array is not converted to a number, because that can throw. */
 function namesLease({ fields: { lease = 0 } }: RawRow): boolean {
   return typeof lease === 'object' ? lease !== null : Number(lease) !== 0;
 }

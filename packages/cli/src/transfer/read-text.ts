@@ -20,17 +20,19 @@ const OTHER_FORMATS: readonly (readonly [magic: string, advice: string])[] = [
  */
 export async function* readText(path: string, encoding: string, onRead: (bytes: number) => void): AsyncGenerator<string> {
   const decoder = new TextDecoder(encoding, { fatal: true });
-  let [line, bytes] = [1, 0];
+  let line = 1;
+  let bytes = 0;
   /** Whether the decoder has seen the start, where a byte order mark may be, and holds no part of a character. */
   let isBetweenCharacters = false;
   const decode = (chunk?: Buffer): string => {
-    // A streaming decoder returns strings of two bytes per character, which slows everything that follows.
+    // ASCII bypasses the decoder, whose strings take two bytes per character and slow down everything that follows.
     if (isBetweenCharacters && chunk !== undefined && isAscii(chunk)) return chunk.toString('latin1');
     isBetweenCharacters = decoder.encoding === 'utf-8' && chunk !== undefined && isAscii(chunk.subarray(-1));
     try {
       return decoder.decode(chunk, { stream: chunk !== undefined });
     } catch {
-      // A chunk can start within a character, which is not the error.
+      // To find the line, decode again without `fatal`, and look for the first U+FFFD. Up to three at the start are skipped, because a
+      // chunk can begin within a valid character.
       const lossy = new TextDecoder(encoding).decode(chunk).replace(bytes > 0 ? /^\uFFFD{1,3}/ : /^/, '');
       const advice = 'save the file as UTF-8, or name its encoding, as in --encoding windows-1252';
       throw new LineError(line + countLines(lossy.split('\uFFFD', 1).join('')), `the text is not valid ${encoding}: ${advice}`);

@@ -12,6 +12,7 @@ const LONGEST_ESCAPE_BYTES = '\\u0000'.length;
 /** More than the names, the punctuation and the expiry of a row. */
 const ROW_OVERHEAD_BYTES = 128;
 
+/** Collects lines in one reusable buffer, until `take` returns them. */
 export class RowFormatter {
   #bytes: Buffer = Buffer.alloc(0);
   #length = 0;
@@ -42,7 +43,10 @@ export class RowFormatter {
     this.#bytes = larger;
   }
 
-  /** Ends the field's name, and appends its text without the closing quote. */
+  /**
+   * Ends the field's name, and appends its text without the closing quote. If the bytes turn out not to be UTF-8, that text is
+   * overwritten with the suffix `_base64` of the name, and the bytes in base64.
+   */
   #appendField(bytes: Uint8Array): void {
     const into = this.#bytes;
     let at = writeAscii(into, this.#length, '":"');

@@ -9,7 +9,10 @@ import { type LevelFlags, explainUnsupported, nameText, parseLevel, shorten, tab
 
 type Quota = pb.PrefixesResponse['quotas'][number];
 
-/** A row of kind `quota` is a quota whose prefix has no other row. Its history is not measured. */
+/**
+ * A `folder` is a prefix up to the next delimiter. `direct` sums the keys in no folder, and `other` the folders that are not listed. A
+ * row of kind `quota` is a quota whose prefix has no other row. Its history is not measured.
+ */
 interface Row extends pb.PrefixUsage {
   readonly kind: 'folder' | 'direct' | 'other' | 'total' | 'quota';
   readonly quota: Quota | undefined;
