@@ -10,7 +10,8 @@
 // acknowledges PINGs keeps the read for its share of the timeout. Writes are never hedged, because they could be
 // applied twice. An idempotent write can opt in by being sent as a read (see `CallKind`).
 //
-// A member that cannot serve refuses a call. It accepts the call on the next connection, so it is tried once more, last.
+// A member that cannot serve may turn a call away unprocessed (`GrpcError.wasRefused`). It accepts the call on the next connection,
+// so that endpoint is tried once more, after the others.
 //
 // Otherwise each endpoint gets at most one attempt, and all attempts share one deadline. Losing attempts are not cancelled; their
 // results are ignored.
@@ -53,7 +54,7 @@ export type Send<A> = (channel: Channel, options: CallOptions) => Promise<A>;
  */
 export interface Pipeline extends CallSequence {
   route?: Route;
-  /** Set if the writes carry their place, so that a member which gets it applies them only in the order of their `position`. */
+  /** If set, each write carries this ID and its `position`, and the member applies the writes only in the order of their positions. */
   id?: number | undefined;
 }
 
@@ -68,6 +69,7 @@ export interface HedgedCallOptions {
   readonly request: unknown;
 }
 
+/** One call, from its first attempt until it settles. A `Route` is one endpoint, with its connection and its health. */
 export class HedgedCall<A> implements Hedgeable {
   dueMs = 0;
   readonly #dispatcher: Dispatcher;
@@ -78,7 +80,10 @@ export class HedgedCall<A> implements Hedgeable {
   readonly #startMs: number;
   /** The endpoints that have had an attempt, in order. */
   readonly #tried: Route[] = [];
-  /** The kind of the last attempt. A numbered write is a plain one on a route that may drop its number. */
+  /**
+   * The kind of the last attempt. A numbered write has a sequence number, by which any member can later tell whether it was applied. It
+   * counts as a plain write on a route where a proxy may strip that number.
+   */
   #kind: CallKind;
   #failures: ClientError[] | undefined;
   /** The endpoints that have refused the call. */
@@ -153,11 +158,13 @@ export class HedgedCall<A> implements Hedgeable {
     const decision = decideRetry(failure, this.#options.kind);
     if (decision !== 'pass-through') this.#dispatcher.reportFailure(route);
     if (failure.code === 'no-answer' || failure.code === 'unknown-outcome') {
+      // The connection may be dead, so it has to acknowledge a PING before the next call.
       route.doubt();
       if (waitedMs >= UNRESPONSIVE_MS) this.#dispatcher.cancelStreams(route);
     }
     if (decision !== 'retry' || this.#options.pipeline !== undefined) this.#fail(failure);
     else {
+      // An endpoint's first refusal is not recorded as a failure. The endpoint counts as untried again instead.
       if (!error.wasRefused || this.#refusedBy?.includes(route) === true) (this.#failures ??= []).push(failure);
       else {
         (this.#refusedBy ??= []).push(route);
@@ -218,6 +225,7 @@ export class HedgedCall<A> implements Hedgeable {
     else route.channel.doubt();
   }
 
+  /** Fails a numbered write early if its member has fallen silent, so that the caller can ask another member for its outcome. */
   #abandonIfSilent(route: Route, nowMs: number): void {
     if (!route.probeForSilence(nowMs)) return;
     this.#dispatcher.reportFailure(route);

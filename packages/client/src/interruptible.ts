@@ -7,14 +7,15 @@ interface Source {
   readonly ended: AbortController;
 }
 
-/** A registry keeps its sources alive, so each owner has its own, which is collected with it. */
+/** A registry keeps its sources alive, so each owner has a registry of its own, which is garbage collected together with the owner. */
 const registries = new WeakMap<object, FinalizationRegistry<Source>>();
 
 /**
- * A generator queues `return` and `throw` behind a pending `next`, so one that waits for an event would outlive its
- * consumer until that event comes. This one aborts the signal first, upon which `start`'s generator must end.
+ * Wraps the generator that `start` returns. A plain generator queues `return` and `throw` behind a pending `next`, so one that waits
+ * for an event would keep running until that event comes. The wrapper first aborts the signal `ended`, upon which the generator must end.
  *
- * It also ends when it and its `next` are garbage collected before `owner`, so nothing that `start` captures may refer to them.
+ * The wrapper also ends the generator if the consumer drops it, which shows when its `next` function is garbage collected while `owner`
+ * is alive. So nothing that `start` captures may refer to the wrapper or its `next`.
  */
 export function interruptible<T>(owner: object, start: (ended: AbortSignal) => Stream<T>): Stream<T> {
   const ended = new AbortController();
@@ -47,7 +48,7 @@ export function interruptible<T>(owner: object, start: (ended: AbortSignal) => S
   return Object.assign(Object.create(generator) as Stream<T>, methods);
 }
 
-/** Somebody may still await a `next`, so this waits its turn. */
+/** Ends a generator whose wrapper was collected. Somebody may still await an earlier `next`, so the signal aborts only after that. */
 function endDropped({ generator, ended }: Source): void {
   const abort = (): void => ended.abort();
   generator.return().then(abort, abort);

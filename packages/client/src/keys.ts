@@ -19,7 +19,8 @@ export interface KeyChanges {
   /** Returns the expiry that {@link KeyChanges.write} has given to each of up to 4096 keys. */
   expiries(keys: readonly BytesLike[], options?: CallOptions): Promise<keyspb.ExpiriesResponse>;
   /**
-   * Returns the values of the first of up to 4096 keys.
+   * Reads the values of up to 4096 keys at one revision. If they exceed a few MiB, the response covers only the first keys, at
+   * least one, and the caller must ask for the rest at the same revision.
    *
    * @internal
    */

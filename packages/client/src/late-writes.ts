@@ -1,19 +1,25 @@
-// The numbered writes that were given up with an unknown outcome, after a timeout or a cancellation. Such a write may still be on its
-// way, and would overwrite whatever the caller writes next. So a later write of its keys first has the cluster bar its number.
+// Keeps a write that the client has given up on, after a timeout or a cancellation, from overwriting a later one.
 //
-// Any later write starts that, which needs no timer, and costs a client that writes no more nothing.
+// Such a "late" write may still be on its way. It has a number, which consists of a session, a slot in that session and a sequence
+// number (writer.ts). The client can ask the cluster to "bar" that number, after which the write can no longer be applied. A later
+// write to the same keys waits for that.
+//
+// The barring starts with the next write, whatever its keys. So it needs no timer, and costs nothing if the client writes no more.
 import { compareBytes } from '@distrokv/base';
 import { keyspb } from '@distrokv/proto';
 import { ClientError, isRefusal } from './errors.ts';
 import type { Pool } from './pool.ts';
 import { summarizeRequest } from './request-summary.ts';
 
-/** The session has ended, the slot has a later write, or the store has been replaced by one without sessions. */
+/**
+ * These refusals are as good as a bar: the session has ended, the slot has a later write, or the store has been replaced by one without
+ * sessions.
+ */
 const CAN_NEVER_APPLY = ['session-not-found', 'write-number-used'] as const;
 
 export class LateWrites {
   readonly #pool: Pool;
-  /** By slot. Barring a number also bars the earlier ones of its slot. */
+  /** The number of the latest late write of each slot. Barring it also bars the earlier ones of that slot. */
   readonly #ids = new Map<number, keyspb.WriteId>();
   /** One range that covers the keys of all those writes. `to` is included, and undefined if there is no bound. */
   #keys: Span | undefined;

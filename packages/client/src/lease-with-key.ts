@@ -26,6 +26,7 @@ export async function grantWithKey(
   value: Uint8Array,
   ttl: number = DEFAULT_TTL_SECONDS,
 ): Promise<LeaseWithKey | undefined> {
+  // `canLoseResponses` is false only for a sole member in this process. The new ID is 0 if the client leaves IDs to the server.
   const id = pool.canLoseResponses || pool.leasesEnd?.aborted === true ? 0n : pool.newLeaseId();
   if (id === 0n) return undefined;
   const key = keyOf(id);
@@ -41,9 +42,9 @@ export async function grantWithKey(
   if (isInTime && write.status === 'fulfilled') return { lease: keptAlive(pool, grant.value, requestedMs, true), revision };
 
   const isRefused = grant.status === 'rejected' && grant.reason instanceof ClientError && !grant.reason.maybeApplied;
-  if (!isRefused)
-    await revokerOf(pool, { id, ttl }, true)().catch(() => undefined); // If this fails, the lease expires.
-  // Another client has a lease with this ID, and the key must not live as long as that.
+  // If the lease may have been granted, revoking it also deletes the key. If the revocation fails, the lease expires.
+  if (!isRefused) await revokerOf(pool, { id, ttl }, true)().catch(() => undefined);
+  // The grant was refused but the key was created, so it is attached to another client's lease with this ID, and must be deleted.
   else if (revision !== undefined) await ifCreatedAt(revision, remove(key)).catch(() => undefined);
   return undefined;
 }

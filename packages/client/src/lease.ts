@@ -54,7 +54,7 @@ export const DEFAULT_TTL_SECONDS = 60;
 /** The delay after a failed renewal. */
 const RETRY_MS = 200;
 
-/** By the signal of their leases. */
+/** For each lease, by its signal, a function that returns whether its TTL has passed since its last renewal. */
 const deadlineChecks = new WeakMap<AbortSignal, () => boolean>();
 
 /** Whether the lease may have expired. Its signal tells that too, but only once the event loop has turned after a stall. */
@@ -97,6 +97,7 @@ export function keptAlive(pool: Pool, granted: pb.LeaseGrantResponse, requestedM
 
 /** Returns a function like `Lease.revoke`, for a lease that nothing renews. */
 export function revokerOf(pool: Pool, { id, ttl }: pb.LeaseGrantRequest, hasNewId: boolean): () => Promise<void> {
+  // A revocation is idempotent, so it is sent as a 'read', which may be retried and hedged.
   const request = (): Promise<unknown> => pool.call(pb.Lease.methods.leaseRevoke, { id }, 'read');
   let retrying: Promise<unknown> | undefined;
   return async () => {
@@ -105,11 +106,12 @@ export function revokerOf(pool: Pool, { id, ttl }: pb.LeaseGrantRequest, hasNewI
     } catch (error) {
       // The lease is already gone: it expired, or an earlier attempt on another member revoked it.
       if (error instanceof ClientError && error.status === 'not-found') return;
-      // A caller's ID may be granted again, and a late request would then revoke the new lease.
       const limits = { signal: pool.closed, deadlineMs: pool.clock.monotonicMs() + ttl * 1000 };
       const shouldRetry = (failure: unknown): boolean => classifyFailure(failure) !== 'permanent';
+      // Keep trying in the background, unless the caller chose the ID. Such an ID may be granted again, and a late request would then
+      // revoke the new lease.
       if (hasNewId) retrying ??= retryAfter(error, pool, request, { ...limits, shouldRetry }).catch(() => undefined);
-      // The renewals have stopped, so the lease ends in any case.
+      // The renewals have stopped, so the lease ends in any case, and the error must say `maybeApplied`.
       throw error instanceof ClientError ? afterEffect(error) : error;
     }
   };

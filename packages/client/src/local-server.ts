@@ -1,5 +1,5 @@
-// A client's link to a server on the same machine that another may replace at any time, as the owner of a shared store
-// is. Unlike a cluster, it has no other endpoint to fail over to, so calls wait for the successor instead.
+// A client's link to a server on the same machine, such as the process that runs a shared embedded store. Another process may take
+// over as that server at any time. There is no other endpoint to fail over to, so calls wait for the successor instead.
 import type { Env, Socket } from '@distrokv/env';
 import { type Channel, GrpcError, createChannel } from '@distrokv/grpc';
 import { type Method, etcdserverpb as pb } from '@distrokv/proto';
@@ -36,12 +36,13 @@ export function channelToLocalServer(env: Env, server: LocalServer): Channel {
     http2: { keepaliveMs: Infinity },
   });
   if ('ownChannel' in server) channel.unary = readingInProcess(env, channel, server);
+  // `doubt` would send a PING, so it is replaced by a function that does nothing.
   return Object.assign(channel, { doubt() {} }, server.refusalOf && screened(channel, server.refusalOf));
 }
 
 /**
- * A page of keys from a server in this process needs no socket and no encoding. Writes would gain little, and stay on the one
- * connection that keeps their order.
+ * Returns a `unary` that sends range reads directly to the server while it runs in this process, without a socket or encoding. Writes
+ * would gain little, and stay on the one connection that keeps their order.
  */
 function readingInProcess(env: Env, channel: Channel, server: LocalServer): Channel['unary'] {
   const overSocket = channel.unary.bind(channel);
@@ -61,6 +62,7 @@ function readingInProcess(env: Env, channel: Channel, server: LocalServer): Chan
     (method.path === pb.KV.methods.range.path && server.ownChannel !== undefined ? read : overSocket)(method, request, options);
 }
 
+/** Returns the channel's methods, wrapped so that a call fails without being sent if `refusalOf` gives a reason. */
 function screened(channel: Channel, refusalOf: NonNullable<LocalServer['refusalOf']>): Pick<Channel, 'stream' | 'unary'> {
   const [unary, stream] = [channel.unary.bind(channel), channel.stream.bind(channel)];
   const check = (method: object, request?: unknown): void => {

@@ -91,6 +91,7 @@ export async function acquire(
   const queue = contendersOf(toBytes(name), { skipsData: true });
   const bytes = toBytes(value);
   const keyOf = (id: bigint): Uint8Array => waiterKeyOf(queue, id);
+  // With a member in this process, the lease and the key can be created together. Otherwise they take one request each.
   const together = signal?.aborted === true ? undefined : await grantWithKey(pool, keyOf, bytes, ttl);
   const lease = together?.lease ?? (await grant(pool, options));
   try {

@@ -1,7 +1,7 @@
 // Gives each byte array of a response a buffer of its own, which the application may then transfer, clone or pass on.
 //
-// Decoding is faster without: short arrays share a slab, a long one may be a view of its message, and all empty ones are one
-// object. The typed API decodes those arrays at once, and so does without this (`PoolOptions.sharesBuffers`).
+// The decoder shares buffers, for speed: short arrays are carved from one slab, a long one may be a view of its message, and all empty
+// ones are one object. The typed API converts those arrays to values at once, so it skips this step (`PoolOptions.sharesBuffers`).
 import { ON_HEAP_BYTES } from '@distrokv/base';
 
 /** Changes `message`, which must come straight from the decoder. */
@@ -13,7 +13,10 @@ export function withOwnBuffers<M>(message: M): M {
   return message;
 }
 
-/** To ask a tiny array for its buffer would move it off V8's heap, which costs more than a copy. */
+/**
+ * An array of up to `ON_HEAP_BYTES` is taken to have its own memory. Reading its `buffer` to check would move it off V8's heap, which
+ * costs more than a copy.
+ */
 function isShared(bytes: Uint8Array): boolean {
   return bytes.length === 0 || (bytes.length > ON_HEAP_BYTES && bytes.length < bytes.buffer.byteLength);
 }

@@ -1,4 +1,5 @@
-// A login needs a quorum, so a member without a leader accepts the password itself for its diagnostic methods.
+// Lets diagnostic calls authenticate while the cluster has no leader. Getting a token needs a quorum, so for those calls a DistroKV
+// member also accepts the user name and the password in the call's metadata.
 import { messageOf } from '@distrokv/base';
 import { usage, isRefusalText } from '@distrokv/proto';
 import { ClientError, isRefusal } from './errors.ts';
@@ -16,6 +17,7 @@ export async function orWithPassword<A>(
   } catch (error) {
     if (name === undefined || password === undefined || !isRefusal(error, 'no-leader')) throw error;
     return run(withPassword(send, name, password)).catch((failure: unknown) => {
+      // If the server does not accept a password, the original error about the missing leader is the more useful one.
       const isUnsupported = isRefusal(failure, 'user-empty') || (failure instanceof ClientError && failure.status === 'unimplemented');
       throw isUnsupported ? error : failure;
     });
@@ -24,7 +26,8 @@ export async function orWithPassword<A>(
 
 function withPassword<A>(send: Send<A>, name: string, password: string): Send<A> {
   return async (channel, call) => {
-    // etcd would not treat the metadata as a secret. It lacks this method, so it never receives the password.
+    // First make sure that the server is DistroKV, with a method that etcd lacks, because etcd would not treat the metadata as a
+    // secret. The refusal `user-empty` is expected, since this call has no credentials.
     await channel.unary(usage.Usage.methods.memory, {}, call).catch((error: unknown) => {
       if (!isRefusalText(messageOf(error), 'user-empty')) throw error;
     });

@@ -193,10 +193,15 @@ const CONNECT_TIMEOUT_FRACTION = 0.9;
  * only one.
  */
 const MAX_WARM_CONNECTIONS = 3;
+/** The timeout of the last request that `closeAfter` makes. */
 const FAREWELL_TIMEOUT_MS = 250;
 const FIRST_PRECONNECT_MS = 1000;
 const PRECONNECT_INTERVAL_MS = 10_000;
 
+/**
+ * Holds one `Route` for each endpoint, with its connection and its health. A call passes through three layers: `send` adds the auth
+ * token, `#start` backs off and starts over after an outage or throttling, and each `HedgedCall` tries the endpoints in turn.
+ */
 export class Pool implements Dispatcher, Disposable {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -269,7 +274,10 @@ export class Pool implements Dispatcher, Disposable {
     return !this.canLoseResponses || this.#options.localServer !== undefined;
   }
 
-  /** From now on, each connection must show whether it keeps the numbers of writes before it carries a call. */
+  /**
+   * Announces that writes will carry sequence numbers, by which a lost response can be recovered. A proxy may strip them, so from now
+   * on each connection is probed for that before it carries a call (number-probe.ts).
+   */
   useNumbers(): void {
     for (const route of this.#candidates) route.useNumbers();
   }
@@ -285,7 +293,7 @@ export class Pool implements Dispatcher, Disposable {
     return this.send((channel, call) => channel.unary(method, request, call), kind, options, undefined, request);
   }
 
-  /** Whether the call goes to a sole member in this process, and only that member or `close` can end it. */
+  /** Whether the call can skip `HedgedCall`: it goes to a sole member in this process, and has no timeout, signal, token or pipeline. */
   #needsNoSupervision({ signal, pipeline, timeoutMs = this.requestTimeoutMs }: CallOptions): boolean {
     if (this.canLoseResponses || !this.#hasReachedMember || this.isClosed || this.tokenSource !== undefined) return false;
     return timeoutMs === Infinity && signal === undefined && pipeline === undefined;
@@ -341,7 +349,10 @@ export class Pool implements Dispatcher, Disposable {
     });
   }
 
-  /** The member has held the call and made progress, so there is no delay, and the timeout restarts. */
+  /**
+   * Sends a call again that the member has handed back while it deletes a backlog of expired keys. The member has already held the call
+   * and made progress, so there is no delay, and the timeout restarts.
+   */
   #restart<A>(send: Send<A>, call: PoolCall): Promise<A> {
     return this.isClosed ? Promise.reject(closedError()) : this.#start(send, call);
   }
@@ -350,7 +361,8 @@ export class Pool implements Dispatcher, Disposable {
   #shouldResend(error: unknown, { pipeline, timeoutMs, waitsOutOutages = false }: PoolCall): boolean {
     if (pipeline !== undefined) return false;
     const { isDiagnostic = false, localServer } = this.#options;
-    // A member reports this early so that the call can go elsewhere. etcd would have kept it waiting for a leader.
+    // A DistroKV member reports a missing leader early, so that the call can try the others. If none can serve it, the call waits for a
+    // leader until its timeout, as it would on etcd.
     if (isLeaderless(error) && !isDiagnostic && timeoutMs !== Infinity) return true;
     const waits = localServer === undefined ? waitsOutOutages && this.#hasReachedMember : !localServer.hasFailed;
     return isThrottled(error) || (waits && mayResendAfterOutage(error));
@@ -448,7 +460,8 @@ export class Pool implements Dispatcher, Disposable {
   reportSuccess(route: Route): void {
     this.#hasReachedMember = true;
     route.markHealthy();
-    // A member that steps aside drains its connections, and answers the next one late.
+    // Switch to the endpoint that has responded if the current one is unhealthy or not connected. The latter matters because a member
+    // that sends its clients away closes its connections, and is slow to answer the next one.
     const current = this.#current;
     if (route !== current && !(current.isHealthy(this.clock.monotonicMs()) && current.channel.isReady)) this.#current = route;
   }

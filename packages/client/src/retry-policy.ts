@@ -87,6 +87,7 @@ export function mayResendAfterOutage(error: unknown): boolean {
   return error instanceof ClientError && !error.maybeApplied && isUnavailable(error) && isTemporaryFailure(error);
 }
 
+/** Decides what follows one failed attempt. A write that may have been applied is never retried. */
 export function decideRetry(failure: ClientError, kind: CallKind): RetryDecision {
   if (failure.maybeApplied) return failure.code === 'unknown-outcome' ? 'fail' : 'pass-through';
   switch (failure.code) {

@@ -1,4 +1,8 @@
 // The state of one endpoint: its channel, its health as inferred from recent calls, and what its connection has shown.
+//
+// A connection may have to pass two checks before it carries a call. After an idle period or a lost response, it must
+// acknowledge a PING, which `channel.doubt()` sends. And if the client numbers its writes, so that it can recover lost responses, a
+// probe must show whether those numbers reach the member or a proxy strips them (number-probe.ts).
 import type { Channel } from '@distrokv/grpc';
 import { probeNumbers } from './number-probe.ts';
 
@@ -25,12 +29,13 @@ export class Route {
   #waitingSinceMs = 0;
   /** When the last call started. */
   #lastUsedMs = -Infinity;
+  /** When `probeForSilence` last sent a PING. */
   #probedMs = -Infinity;
   #hasRespondedSinceProbe = true;
   #hasBeenUsed = false;
   readonly #isLocal: boolean;
   #usesNumbers = false;
-  /** The result of the last probe for numbers, which holds for one connection. */
+  /** The result of the last probe for write numbers. It holds for one connection, which the channel's `generation` identifies. */
   #proof: { readonly generation: number | undefined; readonly keepsNumbers: boolean } | undefined;
   #proving: Promise<void> | undefined;
 
@@ -99,6 +104,7 @@ export class Route {
    */
   probeForSilence(nowMs: number): boolean {
     if (!this.channel.isReady) {
+      // `creditedMs` is when the member last returned flow-control credit, which shows that it is still reading.
       const silentMs = nowMs - Math.max(this.#probedMs, this.channel.creditedMs ?? -Infinity);
       return silentMs >= UNRESPONSIVE_MS && (!this.#hasRespondedSinceProbe || this.#isUnresponsive(nowMs));
     }

@@ -1,8 +1,9 @@
-// What a watch knows of the history that it has followed, by which it notices an old copy of its store that has gone on
-// differently. Such a copy has the ID of the store, and may have passed the watch's revision.
+// Lets a watch notice that its store was replaced by an old copy, which has since taken different writes. Neither the store's ID nor
+// its revision shows that: the copy has the same ID, and may have passed the watch's revision.
 //
-// A member lists the epochs of its history when it creates a watch, and again when one is added. Two stores have the same
-// history up to a revision if that revision lies in the same epoch in both.
+// An epoch is a run of revisions that one Raft term has created, with an ID that tells it from a copy's epoch of the same term. A
+// member lists its epochs when it creates a watch, and again when one is added. Two stores have the same history up to a revision if
+// that revision lies in the same epoch in both.
 import type { etcdserverpb as pb } from '@distrokv/proto';
 
 /** The term that a member gives to all epochs that it no longer lists. */
@@ -28,12 +29,12 @@ export class SeenHistory {
   }
 
   /**
-   * Takes note that a member with these epochs is at `revision`. Returns false if its history is another one, or if it has
-   * forgotten the epoch in question. That history then counts as the one that was seen.
+   * Records that a member with these epochs is at `revision`. Returns false if its history differs from the one seen so far, or if it
+   * no longer lists the epoch that would tell. From then on, its history counts as the one that was seen.
    */
   continuesWith(epochs: readonly pb.Epoch[], revision: number): boolean {
     const isSame = epochs === this.#epochs || agreeAt(this.#epochs, epochs, Math.min(revision, this.revision));
-    // A member that lags has yet to show that it has the rest of the history.
+    // A member that lags has yet to show that it has the rest of the history, so the epochs that were seen earlier are kept.
     if (isSame && revision < this.revision && this.#epochs.length > 0) return true;
     this.#epochs = epochs;
     this.revision = revision;

@@ -32,6 +32,7 @@ async function* streamSnapshot(
 ): AsyncGenerator<pb.SnapshotResponse, void, undefined> {
   const routed = await pool.openStream(pb.Maintenance.methods.snapshot, call);
   try {
+    // A linearizable read returns only once this member has applied all that was committed before it. Its result is not needed.
     if (catchesUp) await pool.callOne(routed.endpoint, pb.Cluster.methods.memberList, { linearizable: true }, 'read', call);
     routed.stream.send({});
     routed.stream.finish();

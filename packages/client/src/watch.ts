@@ -125,6 +125,7 @@ export async function* watch(
           const storeId = response.storeId.length > 0 ? hex(response.storeId) : undefined;
           options.onStore?.(storeId);
           if (isAborted()) return;
+          // The first ID is remembered, and every later one must equal it.
           if (storeId !== undefined && storeId !== (firstStoreId ??= storeId)) throw replacedError(revision);
         }
         if (!isSameHistory) throw replacedError(revision);
@@ -135,6 +136,7 @@ export async function* watch(
           options.onCreated?.(revision, () => stream.send({ requestUnion: { case: 'progressRequest', value: {} } }));
           continue;
         }
+        // This response only announces a new epoch, and is not for the caller.
         if (response.epochs !== undefined) continue;
         const last = response.events.at(-1)?.kv?.modRevision ?? revision;
         // Before 3.4.25 and 3.5.8, etcd can send a requested progress notification ahead of the events that it covers,
