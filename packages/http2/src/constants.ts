@@ -106,6 +106,7 @@ const MAX_HANDSHAKE_BYTES = 1024;
 /** Whether the bytes that a server has received, which start with the preface, do not include a request yet. */
 export function isOnlyHandshake(bytes: Uint8Array): boolean {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  // A frame header starts with three bytes for the payload length and one for the type (§4.1). The shift drops the type.
   for (let at = PREFACE.length; at + 4 <= bytes.length; at += FRAME_HEADER_BYTES + (view.getUint32(at) >>> 8))
     if (bytes[at + 3] === FrameType.headers) return false;
   return bytes.length <= MAX_HANDSHAKE_BYTES;

@@ -196,6 +196,7 @@ export class HpackDecoder {
     this.#count++;
   }
 
+  /** Evicts the oldest entries until the table fits. `incoming` is the size of an entry that `#size` counts but that is not stored yet. */
   #evict(incoming = 0): void {
     while (this.#size > this.#maxSize && this.#count > 0) {
       const oldest = (this.#newest - this.#count + 1) & (this.#names.length - 1);
@@ -241,6 +242,7 @@ export class HpackDecoder {
     if (length > this.#end - from) throw compressionError('string literal is longer than its field block');
     this.#at += length;
     if (!isHuffman) return latin1(this.#bytes, from, from + length);
+    // The shortest Huffman code has 5 bits, which bounds the decoded length.
     const maxLength = ((length * 8) / 5) | 0;
     const out = maxLength <= scratch.length ? scratch : new Uint8Array(maxLength);
     return latin1(out, 0, huffmanDecode(this.#bytes, from, from + length, out));

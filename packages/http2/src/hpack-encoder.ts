@@ -24,6 +24,10 @@ interface CachedEncoding {
 const sensitiveNames = new Set(['authorization', 'proxy-authorization', 'cookie', 'set-cookie']);
 const MAX_CACHED_BLOCKS = 256;
 const EMPTY: HeaderList = [];
+/** Enough room for two dynamic table size updates. */
+const SIZE_UPDATES_BYTES = 12;
+/** Enough room for the integers of one field: an index, and the lengths of the name and of the value. */
+const FIELD_INTEGERS_BYTES = 24;
 
 /**
  * The output buffer, which grows to fit the largest block. All encoders share it, because none uses it beyond a single
@@ -54,6 +58,7 @@ export class HpackEncoder {
   #names = new Map<string, number>();
   /** The smallest table size since the last block, or undefined if no size update is pending. */
   #minPendingSize: number | undefined;
+  /** Changes whenever the dynamic table does, which invalidates the cached encodings. */
   #version = 0;
   readonly #cache = new Map<HeaderBlock, CachedEncoding>();
   #at = 0;
@@ -109,7 +114,7 @@ export class HpackEncoder {
   }
 
   #writeSizeUpdates(minSize: number): void {
-    this.#reserve(12);
+    this.#reserve(SIZE_UPDATES_BYTES);
     if (minSize < this.#maxSize) this.#writeInteger(0x20, 0x1f, minSize);
     this.#writeInteger(0x20, 0x1f, this.#maxSize);
     this.#minPendingSize = undefined;
@@ -120,7 +125,7 @@ export class HpackEncoder {
   }
 
   #writeField(name: string, value: string, addToTable: boolean): void {
-    this.#reserve(name.length + value.length + 24);
+    this.#reserve(name.length + value.length + FIELD_INTEGERS_BYTES);
     const index = staticFields.get(name)?.get(value) ?? this.#indexOf(this.#fields.get(name)?.get(value));
     if (index !== undefined) {
       this.#writeInteger(0x80, 0x7f, index);
@@ -171,6 +176,11 @@ export class HpackEncoder {
     out = larger;
   }
 
+  /**
+   * Writes a prefix-coded integer (§5.1), which starts in the bits `mask` of the first byte. `pattern` fills the higher bits. At the
+   * start of a representation, it selects the form (§6): 0x80 is an indexed field, 0x40 a literal that is added to the table, 0x20 a
+   * size update, 0x10 a literal that must never be indexed, and 0 any other literal.
+   */
   #writeInteger(pattern: number, mask: number, value: number): void {
     if (value < mask) {
       out[this.#at++] = pattern | value;

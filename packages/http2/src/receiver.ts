@@ -1,6 +1,9 @@
 // Dispatches received frames (RFC 9113 §6). HEADERS, CONTINUATION and DATA are handled here, and the other types in
 // control-frames.ts. A connection error is thrown as Http2Error `protocol`, whereas a stream error resets only its
 // stream.
+//
+// `chargeFor` counts a frame that causes work without advancing a request against the peer's abuse limit (abuse-limiter.ts). It throws
+// a connection error if the peer has exceeded that limit.
 import { ErrorCode, Flag, FrameType, MIN_MAX_FRAME_SIZE } from './constants.ts';
 import type { ConnectionCore } from './connection-core.ts';
 import { Http2Error } from './errors.ts';
@@ -180,6 +183,7 @@ export class Receiver<Context> implements FrameSink {
 
   // DATA (§6.1)
 
+  /** Handles the header of a DATA frame. The payload is not buffered: it follows in calls of `onDataChunk`, as it arrives. */
   onDataFrame(flags: number, id: number, length: number): void {
     const core = this.#core;
     if (this.#blockStreamId !== 0) throw protocolError('expected a CONTINUATION frame for the incomplete field block');
@@ -215,6 +219,10 @@ export class Receiver<Context> implements FrameSink {
     return undefined;
   }
 
+  /**
+   * Handles the next part of the payload. Padding counts against flow control but never reaches the application, so its credit is
+   * returned here, as is that of a discarded payload.
+   */
   onDataChunk(bytes: Uint8Array, from: number, to: number, isLast: boolean): void {
     this.#payloadRemaining -= to - from;
     let overhead = 0;

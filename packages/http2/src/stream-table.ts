@@ -56,6 +56,7 @@ export class StreamTable<Context> {
   /** Returns the slot that holds `id`, or the empty slot where it would be inserted. */
   #slotOf(id: number): number {
     const mask = this.#slots.length - 1;
+    // Only clients open streams, and their IDs are odd. Without the shift, every other slot would be no stream's home slot.
     let slot = (id >>> 1) & mask;
     for (let occupant = this.#slots[slot]; occupant !== undefined && occupant.id !== id; occupant = this.#slots[slot])
       slot = (slot + 1) & mask;
