@@ -1,9 +1,11 @@
 // Assembles an `IndexedSpace`.
 //
-// Indexes live in the client, as in FoundationDB's Record Layer. An entry is an ordinary key that names a record, and is written
-// in the record's transaction (plan.ts). A stored definition says which indexes exist and which are complete (state.ts). Every
-// write compares its revision, so a process learns of a new index before it could damage it. The server refuses
-// a write that does not (proto/src/recipes/index-guard.ts). ../FORMAT.md has the keys.
+// Indexes live in the client, as in FoundationDB's Record Layer. An index entry is an ordinary key that names a record, and is written
+// in the record's transaction (plan.ts). A stored definition says which indexes exist and which are complete (state.ts). Every write
+// compares the revision of that definition, so a process learns of a new index before it could damage it. The server refuses a write
+// without that compare (proto/src/recipes/index-guard.ts). ../FORMAT.md has the keys.
+//
+// All operations work on a `Table`, which is the space's prefix and codecs together with its declared indexes.
 import type { TuplePart } from './codecs/tuple.ts';
 import type { Time } from './arguments/date.ts';
 import type { Space } from './api/space.ts';
@@ -21,7 +23,10 @@ import { update } from './indexes/calls/update.ts';
 import { verify } from './indexes/migration/verify.ts';
 import { clear, remove, set, setMany, touch } from './indexes/calls/writes.ts';
 
-/** In a constant without a type, the compiler takes a composite key for an array of any length. */
+/**
+ * Like `IndexDefinition`, but `key` may return an array of any length. That is the type which the compiler infers for a composite key
+ * if the definitions are in a constant without a type annotation.
+ */
 type Definition<V> =
   | Exclude<IndexDefinition<V>, { readonly keys?: never }>
   | {

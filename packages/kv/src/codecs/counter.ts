@@ -1,5 +1,8 @@
 // The stored form of a counter: a safe integer in decimal, which the codecs `json` and `text` both read. The server
 // applies the same rules (mvcc/src/commands/keys.ts).
+//
+// A codec's schema may set bounds, such as `min(0)`, but does not reveal them. So this file finds them out by decoding sample counts. A
+// codec "reads" a count if decoding the stored form succeeds and gives that same count.
 import { equalBytes, messageOf, quote, utf8 } from '@distrokv/base';
 import { type Codec, decodeBorrowed, encodeWith, isNormalizing } from './codec.ts';
 import { KvError } from '../errors/errors.ts';
@@ -7,6 +10,7 @@ import { SchemaError, schemaErrorWith } from '../errors/input-errors.ts';
 
 /** A sign and the 16 digits of the largest safe integer. */
 const MAX_COUNTER_BYTES = 17;
+const SAFE_INTEGER_BITS = 53;
 
 export function checkAmount(by: number): number {
   if (!Number.isSafeInteger(by))
@@ -48,14 +52,18 @@ export function isBounded({ by, codec }: CodecIncrement): boolean {
   return !reads(codec, by) || !reads(codec, Math.sign(by) * Number.MAX_SAFE_INTEGER);
 }
 
-/** Like `addToCounter`, but also throws if the codec would not read the sum, unless that is on its way back into the bounds. */
+/**
+ * Like `addToCounter`, but also throws if the codec would not read the sum. The exception is a stored count that is already out of
+ * bounds: it may still be moved toward the valid counts.
+ */
 export function addChecked({ key, by, codec }: CodecIncrement, stored: Uint8Array | undefined): number {
   const count = addToCounter(key, stored, by);
   const fault = misreading(codec, count);
   if (fault === undefined) return count;
   if (stored !== undefined && !reads(codec, count - by) && hasValidAhead(codec, count, Math.sign(by))) return count;
   const { cause } = fault;
-  // A schema that reads no count at all is a mistake of the program, and not of its input.
+  // If the codec has a schema that reads some other count, the amount is at fault, which is a SchemaError. A codec that reads no
+  // count at all is a mistake of the program, which is a plain TypeError.
   if (
     (cause instanceof SchemaError || isNormalizing(codec)) &&
     (reads(codec, count - by) || hasValidAhead(codec, count, -1) || hasValidAhead(codec, count, 1))
@@ -64,7 +72,7 @@ export function addChecked({ key, by, codec }: CodecIncrement, stored: Uint8Arra
     // A schema that clamps the count reports no issue.
     throw schemaErrorWith(message, cause instanceof SchemaError ? cause.issues : [{ message }], cause);
   }
-  // A stored count may be secret.
+  // The message does not quote a stored count, which may be secret.
   const problem = `increment: a counter is decimal text, and this space's codec does not read ${stored === undefined ? by : 'the count'} back (${messageOf(cause)})`;
   throw new TypeError(`${problem}; keep counters in a space of json() and within the bounds of its schema, or call update`, fault);
 }
@@ -83,9 +91,12 @@ function describeExcess(codec: Codec<unknown>, valid: number, invalid: number): 
   return `pass its schema's ${direction < 0 ? 'minimum' : 'maximum'} of ${valid}`;
 }
 
-/** A schema does not reveal its bounds, so this tries counts at doubling distances from `count` and from zero. */
+/**
+ * Returns whether the codec reads some count beyond `count` in `direction`. It tries counts at doubling distances from `count` and from
+ * zero.
+ */
 function hasValidAhead(codec: Codec<unknown>, count: number, direction: number): boolean {
-  const distances = Array.from({ length: 53 }, (_, i) => 2 ** i);
+  const distances = Array.from({ length: SAFE_INTEGER_BITS }, (_, i) => 2 ** i);
   const others = distances.flatMap((distance) => [count + direction * distance, distance - 1, -distance]);
   return others.some((other) => (other - count) * direction > 0 && reads(codec, other));
 }

@@ -31,7 +31,10 @@ export interface WatchedFields {
   readonly wasAsked: (record: object, name: string) => boolean;
 }
 
-/** A Standard Schema does not list its fields, but it has to look for each of them. `data` must have no cycle. */
+/**
+ * Copies `data`, which must have no cycle, with a proxy around each record that notes which fields are looked up. A Standard Schema
+ * does not list its fields, but it has to look for each of them, so validating the copy reveals them.
+ */
 export function watchFields(data: unknown): WatchedFields {
   const asked = new Map<object, Set<string | symbol>>();
   const watch = (part: unknown): unknown => {

@@ -1,9 +1,13 @@
 // Recognizes objects that a codec would store without their data. It calls none of their getters.
+//
+// No reflection API reveals private fields or entries in a WeakMap. So several of these tests are heuristics, which search the source
+// text of the object's class with a regular expression.
 
 /** Returns a description of `value`, such as `Map`, if its enumerable properties hold none of its contents. */
 export function describeIfOpaque(value: object): string | undefined {
   if (Object.getPrototypeOf(value) === Object.prototype) return undefined;
   if (Object.keys(value).length > 0 && !(value instanceof Map || value instanceof Set)) return undefined;
+  // The slice turns `[object Map]` into `Map`.
   const tag = Object.prototype.toString.call(value).slice(8, -1);
   if (tag !== 'Object') return tag;
   return hasPrivateFields(value) ? `${value.constructor.name} with only private fields` : undefined;
@@ -12,15 +16,21 @@ export function describeIfOpaque(value: object): string | undefined {
 /** Only the source of a class shows that it has private fields. */
 const hasPrivateFields: (value: object) => boolean = sourceTest(/this\.#/);
 
-/** Detects compiled private fields, and a WeakMap that is used directly or as in `internal(this).name = name`. */
+/**
+ * Detects state that is kept in a WeakMap. The alternatives match a compiler's helper for private fields, as in `__privateAdd(this`,
+ * then `map.set(this, …)`, `map.get(this)`, and `internal(this).name = name`.
+ */
 const usesWeakMap = sourceTest(
   /private\w*\)?\(\s*this\b|(?<!Reflect)\.set\(\s*this\s*,|\.get\(\s*this\s*\)|(?<![.\w])\w+\(this\)\.\w+\s*=(?!=)/i,
 );
 
-/** With a string after `this`, a compiler only names a class or defines a public field. */
+/**
+ * Detects a call whose first argument is `this`, because the callee may keep state for the object. Calls of `Object.…` do not count.
+ * Nor do those with a string after `this`, with which a compiler only names a class or defines a public field.
+ */
 const passesThisOn = sourceTest(/(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/);
 
-/** The WeakMap of MongoDB's ObjectId is only a cache. */
+/** Whether the class has private fields or uses a WeakMap. The WeakMap of MongoDB's ObjectId (`_bsontype`) is only a cache. */
 export const hasPrivateState = (value: object): boolean => hasPrivateFields(value) || (!('_bsontype' in value) && usesWeakMap(value));
 
 /**

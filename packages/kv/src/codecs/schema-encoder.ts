@@ -22,6 +22,10 @@ export interface Format {
   readonly isEncodingOf?: ((value: unknown, bytes: Uint8Array) => boolean) | undefined;
 }
 
+/**
+ * Returns the `encode` function of a codec with a schema. It serializes and parses the value, validates the result, and stores the
+ * schema's output. Before it returns those bytes, it reads them back, and throws unless that gives the same output.
+ */
 export function schemaEncoder<T>(schema: StandardSchemaV1<unknown, T>, format: Format): (value: T) => Uint8Array {
   const { name, write, parse, isEncodingOf } = format;
   const checked = validatorOf(name, schema);
@@ -57,7 +61,7 @@ export function schemaEncoder<T>(schema: StandardSchemaV1<unknown, T>, format: F
     const output = checked(parse(input));
     const stored = writeOutput(output);
     const isPlain = findNotPlain(output) === undefined;
-    // A read then repeats what has just been done.
+    // The schema has changed nothing, so reading back would only repeat the validation above.
     if (isPlain && equalBytes(stored, input)) return stored;
 
     const read = readBack(stored, input);
@@ -72,6 +76,8 @@ export function schemaEncoder<T>(schema: StandardSchemaV1<unknown, T>, format: F
     checked(parse(bytes));
     return bytes;
   };
+  // The first mark lets `update` keep the stored fields that the schema strips. The second makes keys use `encodeKey`, which stores a
+  // key as it was passed.
   markStripping(encodeValue, { parse, write, validate: checked, writeOutput: write, isEncodingOf });
   return markNormalizing(encodeValue, encodeKey);
 }

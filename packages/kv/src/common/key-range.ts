@@ -34,9 +34,12 @@ export function narrow(range: Range | undefined, from: Uint8Array | undefined, t
   return rangeEnd === undefined || compareBytes(key, rangeEnd) < 0 ? { key, rangeEnd: rangeEnd ?? ZERO } : undefined;
 }
 
+/** V8 keeps a typed array of up to this size on its own heap. */
+const MAX_ON_HEAP_BYTES = 64;
+
 /** Converts a key to a string with one character per byte, for use as a Map key. */
 export function mapKeyOf(key: Uint8Array): string {
   // A short array lives on V8's heap, and reading its `buffer` would move it to a new allocation outside.
-  if (key.length <= 64) return Reflect.apply(String.fromCharCode, undefined, key) as string;
+  if (key.length <= MAX_ON_HEAP_BYTES) return Reflect.apply(String.fromCharCode, undefined, key) as string;
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
 }

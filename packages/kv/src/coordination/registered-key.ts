@@ -6,7 +6,7 @@
 // 1. Only the first write is unconditional. A later one needs the key to be absent or on one of this registration's leases,
 //    so two processes never fight over it.
 // 2. The key is deleted only by the end of those leases, which cannot affect a successor's value.
-// 3. All steps run in the key's line (`KeyOrder`), so none overlaps another.
+// 3. All steps wait their turn in the store's queue of writes to the key (`KeyOrder`), so none overlaps another.
 import { equalBytes, fromUtf8, messageOf, quote } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
 import type { Call } from '../api/call.ts';
@@ -25,14 +25,17 @@ const MAX_ATTEMPTS = 5;
 type Requests = Pick<Session, 'read' | 'write'>;
 
 const inBackground: Session['read'] = ({ signal }, request) => request(signal ? { signal } : {}).catch(throwAsKvError);
-/** The session's requests keep the process alive. In an outage, those of a few registrations would overlap without end. */
+/**
+ * Sends the requests of the periodic check without keeping the process alive, as the session's own methods would. In an outage, the
+ * checks of a few registrations would overlap without end, and the process could never exit.
+ */
 const BACKGROUND: Requests = { read: inBackground, write: inBackground };
 
 export class RegisteredKey {
   readonly #session: Session;
   readonly #key: Uint8Array;
   readonly #ttlSeconds: number;
-  /** `close` ends a registration as it ends a leadership. `stop` ends the checks. */
+  /** The entry through which `close` releases the registration, as it does a leadership. Aborting `stop` ends the periodic checks. */
   readonly #claim = { stop: new AbortController(), release: (): Promise<void> => this.release() };
   /** The last value whose write was acknowledged. */
   #value: Uint8Array;
@@ -67,7 +70,8 @@ export class RegisteredKey {
   }
 
   update(value: Uint8Array): Promise<void> {
-    const [session, key] = [this.#session, this.#key];
+    const session = this.#session;
+    const key = this.#key;
     return session.accept(() => {
       if (this.#state !== 'registered') throw released(key);
       return session.order.write(key, {}, (call) => this.#attempt(() => this.#reconcile(session, call, value)));
@@ -93,11 +97,12 @@ export class RegisteredKey {
     try {
       await this.#session.order.write(this.#key, {}, revoke);
     } catch {
-      // The renewals must stop even if the turn never came, because the store is closed or the line is stuck.
+      // The renewals must stop even if the turn never came, because the store is closed or an earlier write is stuck.
       await revoke();
     }
   }
 
+  /** Checks and repairs the key periodically, until the registration ends. After a temporary failure, it checks again sooner. */
   async #keep(): Promise<void> {
     const session = this.#session;
     const { signal } = this.#claim.stop;
@@ -112,7 +117,7 @@ export class RegisteredKey {
         failure = undefined;
       } catch (error) {
         if (isOver()) return;
-        // An outage must not hide a refusal that follows it.
+        // Warn at the first of a series of failures, and again if an outage turns into a refusal, which the first warning would hide.
         if (failure === undefined || (isPassing(failure) && !isPassing(error)))
           warn(session.env, {
             code: 'registration-failed',

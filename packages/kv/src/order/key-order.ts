@@ -175,6 +175,7 @@ export class KeyOrder {
   async writeAll<A>(keys: readonly Uint8Array[], options: Call, send: () => Promise<A>): Promise<A> {
     this.#session.throwIfStopped(options.signal);
     const ended = Promise.withResolvers<unknown>();
+    // In each busy line, a placeholder write reports when its turn has come, and then holds the line until `send` has ended.
     const hold = async (): Promise<void> => {
       const failure = await ended.promise;
       if (failure !== undefined) throw failure as Error;
@@ -263,12 +264,17 @@ export class KeyOrder {
     if (failures.length > 0) throw (failures.find((error) => error instanceof KvError && error.maybeApplied) ?? failures[0]) as Error;
   }
 
+  /** Moves the line of the only write into the map, where other calls can find it. */
   #indexSole(): void {
     if (!this.#hasSole) return;
     this.#hasSole = false;
     this.#lines.set((this.#sole.id = mapKeyOf(this.#sole.key)), this.#sole);
   }
 
+  /**
+   * Holds the line, and runs its calls batch by batch until none is left. `failure` is that of the previous holder. After a temporary
+   * failure (`isPassing`), it rejects the calls whose timeout is nearly used up, and continues with a single call.
+   */
   async #drain(line: Line, calls: Set<QueuedCall>, failure: unknown): Promise<void> {
     const timeoutMs = this.#session.client.requestTimeoutMs ?? Infinity;
     for (let limit = MAX_BATCH_CALLS; ; limit = Math.min(2 * limit, MAX_BATCH_CALLS)) {
@@ -319,7 +325,10 @@ export class KeyOrder {
       if (calls !== undefined && covers(key)) for (const call of calls) call.sinceMs = nowMs;
   }
 
-  /** Keeps the calls behind slow or failing ones from each taking a whole timeout in turn. */
+  /**
+   * Rejects the calls that have waited for `ms` or longer. Behind slow or failing writes, each would otherwise take a whole timeout in
+   * turn.
+   */
   #rejectWaitingFor(ms: number, calls: Set<QueuedCall>, failure: KvError | undefined): void {
     const beforeMs = this.#session.env.clock.monotonicMs() - ms;
     const { code = 'unreachable', reason, cause } = failure?.retryable ? failure : {};
@@ -331,6 +340,7 @@ export class KeyOrder {
   }
 }
 
+/** Returns the first calls of a line that can run together. It also resolves the followers that have reached the front. */
 function nextBatch(calls: ReadonlySet<QueuedCall>, limit: number): QueuedCall[] {
   const batch: QueuedCall[] = [];
   for (const call of calls) {

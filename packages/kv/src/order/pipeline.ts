@@ -1,4 +1,5 @@
-// The batches in the line of a key (`key-order.ts`), and the one that sends each call as a request of its own.
+// The writes of one store to one key wait in a queue, called the key's line, and leave it in batches (`key-order.ts`). This file has
+// the types of a batch, and the batch that pipelines its calls: each is a request of its own, but none waits for an earlier response.
 import type { Pipeline } from '@distrokv/client';
 import type { Guard } from '../api/call.ts';
 import { KvError, isPassing } from '../errors/errors.ts';
@@ -34,12 +35,12 @@ export interface WriteCall extends Guard {
 export type Send<A> = (call: WriteCall) => Promise<A>;
 
 /**
- * Sends the writes on one connection, and each only once. The member applies them in the order of their positions, or refuses them.
- * A write leaves when all of its predecessor is in the output of that connection. If flow control holds a part back, or the
- * positions would not be checked, the rest return to the line.
+ * Sends the writes on one connection, and each only once. The member applies them in the order of their positions, or refuses them. A
+ * write is sent when the whole of its predecessor is in the output of that connection. If flow control holds a part back, or the member
+ * would not check the positions, the remaining calls stay unsettled, and so return to the line.
  *
- * So do those that had no effect, unless a later one was applied or may have been. They then fail, because sending them again
- * would reverse the order.
+ * A write that has failed without an effect and can be retried returns to the line too, unless a later one was applied or may have
+ * been. It then fails, because sending it again would reverse the order.
  */
 export async function pipeline<A>(calls: readonly BatchedCall<Send<A>, A>[], options: WriteCall): Promise<unknown> {
   const [first] = calls;
@@ -47,6 +48,8 @@ export async function pipeline<A>(calls: readonly BatchedCall<Send<A>, A>[], opt
   const shared: Pipeline = {};
   const writes: Promise<A>[] = [];
   for (const { input, options: own } of calls) {
+    // The next write may follow once this one is sent whole with a position that the member will check, or once it has ended with
+    // anything but a temporary failure.
     const mayFollow = await new Promise<boolean>((resolve) => {
       shared.onSent = (isWhole) => resolve(isWhole && shared.id !== undefined && shared.route?.keepsNumbers === true);
       const write = input({ signal: own.signal, pipeline: shared, position: writes.length });

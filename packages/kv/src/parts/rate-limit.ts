@@ -1,8 +1,8 @@
 // `Store.rateLimit`: a fixed-window rate limiter. The window is a counter that expires.
 //
 // A call is normally a single increment. One that is likely to be denied reads the counter first, so that a flood of
-// denied calls writes nothing. The increment alone decides whether a call is allowed. Both happen in the line of the key
-// (`order/key-order.ts`), so concurrent calls share them, and no later write can come between them.
+// denied calls writes nothing. The increment alone decides whether a call is allowed. Both happen in the store's queue of
+// writes to the key (`order/key-order.ts`), so concurrent calls share them, and no later write can come between them.
 import { KEY_EXPIRY_LEASE } from '@distrokv/proto';
 import type { Call } from '../api/call.ts';
 import { isCreatedAt, remove } from '../requests/txn-builders.ts';
@@ -37,6 +37,7 @@ const NO_WINDOW: Window = { used: 0, remainingMs: 0 };
 const LEASE_ROUNDING_MS = 1500;
 /** What a server reports for a key that is due, until its next sweep deletes the key. */
 const DUE_MS = 1;
+/** Bounds the memory of `Session.fullRateLimits`, the names whose limit was used up at their last call. */
 const MAX_FULL_NAMES = 10_000;
 const RATE_LIMIT_OPTIONS: OptionNames<RateLimitOptions> = {
   limit: true,
@@ -49,15 +50,19 @@ export async function rateLimit(root: Namespace<string, string>, name: string, o
   const { limit, window, cost = 1, signal } = checkOptions('rateLimit', options, RATE_LIMIT_OPTIONS);
   checkCount('limit', limit);
   checkCount('cost', cost);
-  // An expiry could also be a point in time.
+  // This throws unless `window` is a duration. `toExpiry` would also accept a point in time.
   toMs(window, 'window');
   const { session } = root;
-  const [key, charge] = [root.encodeKey(name), { limit, cost, expiry: toExpiry(window, 'wall', 'window') }];
+  const key = root.encodeKey(name);
+  const charge = { limit, cost, expiry: toExpiry(window, 'wall', 'window') };
   const run = (calls: readonly ChargeCall[], shared: Call): Promise<void> => chargeAll(session, name, key, calls, shared);
   return session.order.add(key, charge, { signal }, { kind: 'rateLimit', run });
 }
 
-/** Gives each call the result that it would have got alone, in its turn. */
+/**
+ * Settles a batch of calls with one increment, and gives each the result that it would have got alone, in its turn. It reads the
+ * counter first if the limit was used up at the last call, or if some cost is not 1, and then counts only the calls that fit.
+ */
 async function chargeAll(session: Session, name: string, key: Uint8Array, calls: readonly ChargeCall[], options: Call): Promise<void> {
   const full = session.fullRateLimits;
   for (let readsFirst = full.has(name) || calls.some(({ input }) => input.cost !== 1); ; readsFirst = true) {
@@ -66,11 +71,13 @@ async function chargeAll(session: Session, name: string, key: Uint8Array, calls:
     const expiry = open.find(({ input }) => input.cost > 0)?.input.expiry;
     let state = readsFirst ? await readWindow(session, key, expiry, options) : NO_WINDOW;
     const counted = new Set(readsFirst ? thoseThatFit(open, state.used) : open);
+    // `state` is the window as the current call sees it, and `next` is the window before the next call that was counted.
     let next = counted.size === 0 ? state : await count(session, key, [...counted], options);
     for (const call of open) {
       const { limit, cost } = call.input;
       if (counted.has(call)) state = next = { used: next.used + cost, remainingMs: next.remainingMs };
-      // The increment went to a window that has ended.
+      // The increment went to a window that has ended. The call stays unsettled, and the next round deletes that counter and counts it
+      // again.
       if (!readsFirst && state.used > limit && state.remainingMs === DUE_MS) continue;
       if (full.size === MAX_FULL_NAMES) full.clear();
       if (state.used >= limit) full.add(name);

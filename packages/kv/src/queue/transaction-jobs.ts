@@ -1,7 +1,7 @@
 // The calls on jobs that one attempt of a transaction has made: `send`, `cancel` and `notify`.
 //
 // A request may not both put and delete a key. So the calls on one job are merged where that has an obvious meaning, and are
-// refused otherwise.
+// refused otherwise. A job is identified by its index key, `job/<id>`, which is also the key that detects a duplicate ID.
 import { defined, equalBytes, fromUtf8 } from '@distrokv/base';
 import { removalOf } from '@distrokv/queue-store';
 import type { Call } from '../api/call.ts';
@@ -32,6 +32,11 @@ interface Calls {
   messages?: Map<string, Promise<Decision>>;
 }
 
+/**
+ * Collects the calls on jobs while the transaction's function runs, and turns them into parts of its commit in `plan`. `cancel` and
+ * `notify` read the job at once, at the transaction's revision, because they return a result. `own` is set if a worker runs the
+ * transaction for one of its jobs, as `job.transaction` or `onDead`.
+ */
 export class TransactionJobs implements Participant {
   readonly #attempt: JoinedAttempt;
   readonly #session: Session;
@@ -82,6 +87,7 @@ export class TransactionJobs implements Participant {
     calls.cancel = this.#attempt.read(async (at = 0): Promise<Decision> => {
       const stored = await findJobAt(this.#session, keys, id, at, this.#options);
       const removal = removalOf(keys, stored);
+      // Removing only an index key that was left behind does not count as cancelling a job.
       const result = removal !== undefined && removal.expected !== stored.job;
       return { ...(removal ? planOf(removal) : absenceOf(keys, stored)), result, revision: stored.revision };
     });
@@ -117,11 +123,13 @@ export class TransactionJobs implements Participant {
     this.#hasCalls = true;
   }
 
-  /** The function never sees the duplicates that this reads, so they need not come from its snapshot. */
+  /** Plans the calls of all jobs. It reads duplicates at the latest revision, because the transaction's function never sees them. */
   async #planCalls(otherKeys: number, isRetry: boolean): Promise<CommitPart[]> {
     const all = [...this.#jobs.values()];
+    // A send that ignores a duplicate must still fail if that duplicate is dead, because no job would run.
     const ignoring = all.flatMap(({ send, cancel }) => (send?.isNamed && send.onDuplicate === 'ignore' && !cancel ? [send] : []));
-    // A small transaction saves the read: it requires that no dead job has such an ID, and finds out why if it has to run again.
+    // A small transaction saves the read of the dead jobs: it requires that none has such an ID, and reads only if it has to run again.
+    // With `onVoidSend`, it always reads, because such a send must be left out without failing the rest.
     const onVoidSend = this.#own?.onVoidSend;
     const compares = !isRetry && onVoidSend === undefined && otherKeys + all.length <= SMALL_TRANSACTION_KEYS;
     const dead = compares ? [] : await findDead(this.#session, ignoring, this.#options);
@@ -138,7 +146,8 @@ export class TransactionJobs implements Participant {
 
   async #planOne({ send, cancel, messages = new Map<string, Promise<Decision>>() }: Calls): Promise<CommitPart[]> {
     const removal = await cancel;
-    // A kept result is nothing to cancel, but must not make the send an ignored duplicate.
+    // A cancel followed by a send becomes one operation. That holds even if there is nothing to cancel, because a kept result would
+    // otherwise make the send an ignored duplicate.
     if (send !== undefined && removal !== undefined && (removal.changes.length > 0 || send.onDuplicate === 'ignore'))
       return [asOneOperation(succession(removal, send))];
     const decisions = [...(removal ? [removal] : []), ...(await Promise.all(messages.values()))];
@@ -174,7 +183,7 @@ function resultOf(decision: Promise<Decision>): Promise<boolean> {
   return result;
 }
 
-/** Removes a job or its result, and sends another with its ID. */
+/** Removes a job or its result, and sends another with its ID. It leaves out the deletion of any key that it also puts. */
 function succession({ conditions, changes }: Plan, { queue, key, value, id }: NewJob): Plan {
   const puts = putJob(queue, defined(queue.readTodo(key), 'the key of a new job'), value);
   const written = [key, queue.of('job', id)];

@@ -22,6 +22,7 @@ export function gaveUp({ code, message, key, revision }: KvError): KvError {
   return new KvError(code, message, { reason: 'contended', key, revision });
 }
 
+/** The retry state of one call, which calls `next` after each conflict. It holds at most one local lock, until it is disposed of. */
 export class ConflictRetries implements Disposable {
   /** Whether `next` has been called. */
   hasRetried = false;
@@ -65,6 +66,8 @@ export class ConflictRetries implements Disposable {
     const { env, keyLocks: turns } = this.#session;
     this.#unlock();
     const id = hex(key);
+    // The lock is a chain of promises: `tail` resolves when every writer that has queued so far has released it. `waiters` lets `fail`
+    // wake them all without waiting for the chain.
     const { tail: predecessor, waiters = new Set<() => void>() } = turns.get(id) ?? {};
     const released = Promise.withResolvers<void>();
     const tail = predecessor === undefined ? released.promise : predecessor.then(() => released.promise);

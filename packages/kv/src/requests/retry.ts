@@ -6,9 +6,9 @@ import type { Session } from '../session/session.ts';
 import { warn } from '../errors/warnings.ts';
 
 /**
- * Retries `attempt` through outages and rate limits and, with a warning, while a limit is reached or the store is
- * fenced. Rejects with a KvError after any other failure, and with the reason of `signal` once that aborts. After `stopping` aborts, retries
- * last for the shutdown grace period.
+ * Retries `attempt` through outages and rate limits. It also retries, with a warning, through refusals that need an operator, such as a
+ * full store or an alarm. Rejects with a KvError after any other failure, and with the reason of `signal` once that aborts. After
+ * `stopping` aborts, retries last for the shutdown grace period.
  */
 export function retryTransient<A>(
   session: Session,
@@ -24,7 +24,7 @@ export function retryInBackground<A>(session: Session, signal: AbortSignal, atte
   return retryWhile(isTransient, session, signal, attempt, session.closing);
 }
 
-/** Like `retryTransient`, for a caller who is told of a limit or a fence instead. */
+/** Like `retryTransient`, but a refusal that needs an operator rejects the call instead of being retried. */
 export function retryTemporary<A>(session: Session, signal: AbortSignal, attempt: () => Promise<A>): Promise<A> {
   return session.keepProcessAlive(() => retryWhile(isTemporaryFailure, session, signal, attempt, session.closing));
 }

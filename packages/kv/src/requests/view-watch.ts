@@ -35,6 +35,7 @@ export interface ViewWatchOptions {
   readonly signal: AbortSignal;
 }
 
+/** Follows the changes of a range for one view. After each load, the view calls `reset` and `sample`, and then iterates over `follow`. */
 export class ViewWatch {
   readonly #session: Session;
   readonly #range: Range;
@@ -43,7 +44,10 @@ export class ViewWatch {
   #revision = 0;
   /** The store of the last watch. It outlasts `reset`, so that equal IDs before and after a load show where that came from. */
   #storeId: string | undefined;
-  /** It outlasts `reset` too. If an epoch has begun between a watch and the next load, that costs one more load. */
+  /**
+   * The epochs that the watches have reported. It outlasts `reset` too, so an epoch that begins between a watch and the next load costs
+   * one more load.
+   */
   readonly #history = new SeenHistory(() => (this.#isReplaced = true));
   /** Set from the loss of a connection until a check has passed. */
   #isInDoubt = false;
@@ -71,7 +75,7 @@ export class ViewWatch {
     this.#isReplaced = this.#isInDoubt = false;
   }
 
-  /** Takes the newest of the pairs that the view has read as landmarks. */
+  /** Takes the newest of the pairs that the view has read as landmarks. A store that has an ID needs none. */
   sample(pairs: readonly mvccpb.KeyValue[], { hasValues }: { readonly hasValues: boolean }): void {
     if (this.hasStoreId || this.#landmarks.size === MAX_LANDMARKS) return;
     let newest: mvccpb.KeyValue[] = [];
@@ -87,6 +91,7 @@ export class ViewWatch {
   async *follow(options: ViewWatchOptions): AsyncGenerator<pb.WatchResponse, void, undefined> {
     const { client, env } = this.#session;
     using scope = (this.#running = new CancelScope(env.timers, options.signal));
+    // This counts the lost connections, so that a check which has overlapped another loss does not end the doubt.
     let connection = 0;
     let checking: Promise<void> | undefined;
     const onLost = (): void => {
@@ -95,7 +100,8 @@ export class ViewWatch {
       options.onLost?.();
     };
     const onStore = (id: string | undefined): void => {
-      // The first watch follows the load at once, unless a connection was lost in between.
+      // Another ID means another store, except at the first watch: that follows the load at once, unless a connection was lost in
+      // between.
       if (id !== this.#storeId && (this.hasStoreId || this.#isInDoubt)) this.#isReplaced = true;
       this.#storeId = id;
       if (this.#isReplaced) return scope.abortAfter(0);
@@ -124,6 +130,7 @@ export class ViewWatch {
         onLost,
         signal: scope.signal,
       })) {
+        // No event may reach the view until the check has shown that it comes from the same store.
         if (checking !== undefined) await checking;
         checking = undefined;
         if (scope.signal.aborted) return;
@@ -147,6 +154,7 @@ export class ViewWatch {
       keysOnly: content === undefined,
       revision: Math.min(this.#revision, untilRevision),
     }));
+    // Without landmarks, the check requires the mirrored range to have been empty.
     if (landmarks.length === 0) reads.push({ ...this.#mirrored, keysOnly: true, limit: 1, revision: this.#revision });
     const success = reads.map((read): pb.RequestOp => ({ request: { case: 'requestRange', value: pb.RangeRequest.create(read) } }));
     try {
@@ -161,6 +169,7 @@ export class ViewWatch {
       return isSame;
     } catch (error) {
       const failure = asKvError(error);
+      // A store that has not reached the view's revision cannot be the same one.
       if (orRolledBack(failure) !== failure) this.#isReplaced = true;
       return false;
     }
@@ -183,7 +192,8 @@ export class ViewWatch {
   }
 
   #updateLandmarks(events: readonly mvccpb.Event[]): void {
-    // A busy worker must not pay for each event. Those that are skipped may delete any landmark.
+    // To keep this cheap for a busy worker, only the last events are examined. Those that are skipped may delete any landmark, so each
+    // is then known to have existed only until the previous revision of the view.
     if (events.length > MAX_LANDMARKS)
       for (const landmark of this.#landmarks.values()) landmark.untilRevision = Math.min(landmark.untilRevision, this.#revision);
     for (const { type, kv } of events.slice(-MAX_LANDMARKS)) {
@@ -200,7 +210,7 @@ export class ViewWatch {
     const id = mapKeyOf(key);
     if (!this.#landmarks.delete(id) && this.#landmarks.size === MAX_LANDMARKS) this.#forgetOne();
     const content = hasValue && value.length <= MAX_COMPARED_BYTES ? { lease, value: new Uint8Array(value) } : undefined;
-    // The copies let go of the response.
+    // The key and the value are copied, so that they do not retain the response's buffer.
     this.#landmarks.set(id, { key: new Uint8Array(key), modRevision, content, untilRevision: Infinity });
   }
 

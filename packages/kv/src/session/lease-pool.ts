@@ -75,6 +75,10 @@ export class LeasePool {
     }
   }
 
+  /**
+   * Returns a lease for one key. Leases are indexed by the second in which they end, so only the second of the key's deadline and the
+   * next one can have a lease that fits.
+   */
   #take({ ttlMs: relativeMs, expiresAtMs }: Expiry): SharedLease {
     const { clock } = this.#session.env;
     const now = { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
@@ -91,6 +95,7 @@ export class LeasePool {
   }
 
   #grant(ttlMs: number, now: Timestamp): SharedLease {
+    // The TTL is rounded up to the next whole second, even if it is whole already, so that later keys with the same TTL still fit.
     const lifeMs = Math.min(MAX_TTL_MS, (Math.floor(ttlMs / SECOND_MS) + 1) * SECOND_MS);
     const ends = { monotonicMs: now.monotonicMs + lifeMs, wallMs: now.wallMs + lifeMs };
     const slot = Math.floor(ends.monotonicMs / SECOND_MS);

@@ -74,12 +74,17 @@ interface SessionOptions {
   readonly limitRemedies?: LimitRemedies | undefined;
 }
 
+/**
+ * A call of a store normally passes through its session at two levels. The public call enters with `accept`, so that `close` can wait
+ * for it. Its requests go through `read` or `write`, which convert errors and keep the process alive meanwhile. In an embedded store,
+ * the `peek` methods read from memory without a request.
+ */
 export class Session {
   readonly client: Client;
   readonly env: Env;
   readonly keys: KeysService;
   readonly leases: LeasePool;
-  /** The names of the rate limits that were used up at their last call. Forgetting one costs a write. */
+  /** The names of the rate limits that were used up at their last call, and are read before they are incremented. It is only a cache. */
   readonly fullRateLimits: Set<string> = new Set();
   readonly order: KeyOrder;
   readonly shutdown: Shutdown;
@@ -106,8 +111,9 @@ export class Session {
   readonly #peek: Peek;
   readonly #peekExpiry: PeekExpiry | undefined;
   readonly #ttlClock: TtlClock;
-  /** Undefined after `close`, so that work which it has abandoned cannot keep the process alive. */
+  /** Keeps the process alive between its `begin` and `end`. It is undefined after `close`, so that abandoned work cannot do that. */
   #stay: Env['stay'];
+  /** The number of unsettled calls of `keepProcessAlive`. */
   #liveWork = 0;
   #reads = 0;
 
@@ -207,7 +213,10 @@ export class Session {
     return this.#peekExpiry?.(key);
   }
 
-  /** Returns false for one read in so many. On a shared store, its request lets timers and guests run, so a loop that polls can end. */
+  /**
+   * Returns false for one read in `READS_PER_REQUEST`, which must then make a regular request. On a shared store, that request lets
+   * timers run and the other processes be served, so that a loop which polls for a change can end.
+   */
   mayPeek(): boolean {
     return ++this.#reads % READS_PER_REQUEST !== 0;
   }
@@ -229,7 +238,7 @@ export class Session {
     return this.#call(options, true, request);
   }
 
-  /** Not async, for the same reason as `WaitGroup.run`. */
+  /** This is not an async function, which would allocate more than `then` with shared handlers does (see `WaitGroup.run`). */
   #call<A>(
     { signal, pipeline, position, deadlineMs }: WriteCall,
     isWrite: boolean,

@@ -41,7 +41,10 @@ interface Keys {
 
 const NAMES = ['key', 'prefix', 'gt', 'gte', 'lt', 'lte'] as const;
 
-/** The bounds of all calls must be valid keys. */
+/**
+ * Checks the bounds of the calls on one space or index, and remembers the types that have passed. The caller must have validated that
+ * each bound can be encoded as a key.
+ */
 export class BoundTypes {
   readonly #keys: Keys;
   /** The types of bounds that a stored key has had too. */
@@ -93,7 +96,11 @@ export class BoundTypes {
     return true;
   }
 
-  /** Each part of a bound is compared only with the keys that share the parts before it. */
+  /**
+   * Throws a TypeError if the type of some part of a bound would make the result wrong. Each part is compared only with the keys that
+   * share the parts before it (`head`). An encoded part starts with a type code, so the keys with one type there are a range, and
+   * reading its first key tells whether there are any.
+   */
   async #compare(session: Session, bound: Bound, reading: Reading, range: Range | undefined, use: 'read' | 'deletion'): Promise<void> {
     const { name, parts } = bound;
     const first = (within: Range | undefined): Promise<Uint8Array | undefined> => firstKeyIn(session, within, reading);
@@ -108,11 +115,13 @@ export class BoundTypes {
         const stored = tupleTypesIn(key, head.length)[0]?.name ?? 'another type';
         throw new TypeError(`${this.#keys.label()}: ${where} is ${type.name}, but ${which} have ${stored} there; ${remedy}`);
       };
+      // If no key has the part's type, the keys may spell such values in another one. For a sentinel, only the very same number counts.
       const isPlaceholder = isExact(name) && isSentinel(part);
       const respelled =
         own !== undefined ? undefined : await (isPlaceholder ? firstEqual(first, head, part) : firstRespelled(first, head, part, range));
       const isInstant = temporalTypeOf([bound.given].flat()[i]) !== undefined;
       if (respelled !== undefined) refuse(respelled, 'the keys', isInstant ? INSTANT_KEYS : SAME_TYPE);
+      // Finally, the selected range must have no key whose part is of a type that sorts before or after the bound's.
       if (range === undefined || isExact(name)) return;
       for (const others of [withCodes(head, FIRST_CODE, type.firstCode), withCodes(head, type.endCode, END_CODE)]) {
         const other = await first(narrow(others, range.key, endOf(range)));
@@ -140,8 +149,10 @@ const BOTH_ENDS = 'pass a bound of that type, or bound both ends of the range wi
 
 const FIRST_CODE = TUPLE_TYPES.bytes.firstCode;
 const END_CODE = TUPLE_TYPES.boolean.endCode;
+/** The types in which a number or a date is commonly written, and below, those for a boolean. */
 const NUMBERS = [TUPLE_TYPES.string, TUPLE_TYPES.bigint, TUPLE_TYPES.number];
 const BOOLEANS = [TUPLE_TYPES.string, TUPLE_TYPES.boolean];
+/** Matches a decimal number such as `-1.5`, a month such as `2030-01`, or a text that starts with a date such as `2030-01-31`. */
 const NUMBER_OR_ISO_DATE = /^(-?\d+(\.\d+)?$|\d{4}-\d\d(-\d\d|$))/;
 const ISO_DATE = /^\d{4}-\d\d/;
 /** A smaller number of milliseconds is a time within days of 1970. */
@@ -200,7 +211,7 @@ function withCodes(head: Uint8Array, from: number, to: number): Range | undefine
   return from < to ? { key: concatBytes([head, Uint8Array.of(from)]), rangeEnd: concatBytes([head, Uint8Array.of(to)]) } : undefined;
 }
 
-/** Such a bound selects no key of another type. */
+/** Whether a bound matches keys by equality, and so selects no key of another type. */
 const isExact = (name: string): boolean => name === 'key' || name === 'prefix';
 const namesOf = (types: readonly TupleType[]): string => types.reduce((names, { name }) => `${names}${name},`, '');
 const endOf = ({ rangeEnd }: Range): Uint8Array | undefined => (rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd);

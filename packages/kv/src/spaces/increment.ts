@@ -36,6 +36,10 @@ export async function increment<V, K>(ns: Namespace<V, K>, key: K, by: number, o
   return session.order.add(write.key, write, options, { kind: 'increment', run: (calls, shared) => commitAll(session, calls, shared) });
 }
 
+/**
+ * Commits a batch of increments of one key. If none moves toward a bound, the server simply adds their sum. Otherwise each attempt
+ * reads and checks the count first, and is repeated after a conflict.
+ */
 async function commitAll(session: Session, calls: readonly IncrementCall[], options: Guard): Promise<void> {
   const isChecked = calls.some(({ input }) => isBounded(input));
   using retries = new ConflictRetries(session);
@@ -47,7 +51,7 @@ async function commitAll(session: Session, calls: readonly IncrementCall[], opti
     // On etcd, the commit itself has retried.
     if (!isChecked) throw gaveUp(error);
     if (await retries.next(options.signal)) continue;
-    // The calls that move away from the bounds must not share the conflict.
+    // The time for retries is over. Only the calls that move toward a bound fail, and the next round commits the others.
     const bounded = calls.filter(({ input, isSettled }) => !isSettled && isBounded(input));
     if (bounded.length === 0) throw gaveUp(error);
     for (const call of bounded) call.reject(gaveUp(error));
@@ -63,8 +67,13 @@ async function commitChecked(
 ): Promise<KvError | undefined> {
   const { key } = (calls[0] as IncrementCall).input;
   const [stored] = await readLatest(session, [key], options);
-  const [valid, invalid, steps] = [[] as IncrementCall[], new Map<IncrementCall, unknown>(), [] as CodecIncrement[]];
-  let [value, sum, needsExact] = [stored?.value, 0, false];
+  const valid: IncrementCall[] = [];
+  const invalid = new Map<IncrementCall, unknown>();
+  // For each call that moves toward a bound, the distance of its result from the stored count.
+  const steps: CodecIncrement[] = [];
+  let value = stored?.value;
+  let sum = 0;
+  let needsExact = false;
   for (const call of calls.filter(({ isSettled }) => !isSettled)) {
     const { codec, by } = call.input;
     try {
@@ -74,7 +83,8 @@ async function commitChecked(
       if (isBounded(call.input)) steps.push({ key, codec, by: sum });
     } catch (error) {
       invalid.set(call, error);
-      // Only the earlier calls have made this one invalid.
+      // If only the earlier calls have made this one invalid, its rejection holds only for this exact count, which the guard must
+      // require.
       needsExact ||= valid.length > 0 && reads(codec, addToCounter(key, stored?.value, 0) + by);
     }
   }
@@ -84,7 +94,7 @@ async function commitChecked(
   return error;
 }
 
-/** Between the lowest and the highest count of a codec, all are within its bounds. */
+/** Drops each step that lies between two others of its codec. If the lowest and the highest count are within the bounds, all are. */
 function farthestOf(steps: readonly CodecIncrement[]): CodecIncrement[] {
   const sorted = steps.toSorted((a, b) => a.by - b.by);
   return sorted.filter(({ codec }, i) => sorted[i - 1]?.codec !== codec || sorted[i + 1]?.codec !== codec);

@@ -1,4 +1,7 @@
 // Paginated range reads. All pages are read at the revision of the first, so a listing is a consistent snapshot.
+//
+// `scanRange` reads a range in chunks, one for each request. `pagedListing` turns a source of such chunks into what the application
+// gets: a loop, `toArray`, and `page` with its cursors. Spaces, indexes and queues each supply their own source.
 import { rangePast, readPages } from '@distrokv/base';
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import { KvError, orRolledBack } from '../errors/errors.ts';
@@ -117,6 +120,10 @@ interface Taken<T> {
   last?: Uint8Array;
 }
 
+/**
+ * Builds a listing on `source`. It decodes and filters the rows, and applies the limit. `read` serves loops, and `take` the two other
+ * forms.
+ */
 export function pagedListing<R extends { readonly key: Uint8Array }, T>(
   session: Session,
   options: ScanOptions & SkipUnreadable,
@@ -143,7 +150,10 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
       }
     }
   }
-  /** With `looksAhead`, a full page has a `last` only if another result follows it. */
+  /**
+   * Scans until it has `limit` results or has used `scanLimit` rows. With `looksAhead`, a full page has a `last` only if another result
+   * follows it.
+   */
   async function take(range: Range | undefined, isDescending: boolean, scanLimit = Infinity, looksAhead = false): Promise<Taken<T>> {
     const limit = limitOf(options);
     const taken: Taken<T> = { items: [], revision: 0 };
@@ -170,6 +180,10 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
     }
     return taken;
   }
+  /**
+   * Reads the page on one side of a cursor's border. A previous page is scanned backward from the border, and then reversed. If it
+   * turns out to be empty, the result is the first page.
+   */
   async function pageAt(whole: Range | undefined, position: Position | undefined, scanLimit: number): Promise<Page<T>> {
     const { reverse = false, at } = options;
     const { border, isPrevious = false } = position ?? {};
@@ -291,6 +305,10 @@ async function* scanRows(
   yield* scanRange(session, rangePast(range, last.key, reverse), { ...options, limit: limit - pairs.length }, style);
 }
 
+/**
+ * Yields the range in chunks, one for each request. The size of each request follows from the sizes of the previous pairs. After a
+ * timeout, the request is repeated with a few keys.
+ */
 export async function* scanRange(
   session: Session,
   whole: Range | undefined,
@@ -322,7 +340,8 @@ export async function* scanRange(
     if (isLatest) revision = 0;
     remaining -= kvs.length;
     if (remaining <= 0 || !more) return;
-    // If the server is slow, and not the values large, a return to the full size would time out on every other page.
+    // The next page aims at `TARGET_PAGE_BYTES`, within the caller's maximum. After a timeout, it also at most doubles: if the server
+    // is slow, and not the values large, a return to the full size would time out on every other page.
     pageSize = Math.min(mostKeys, nextPageSize(kvs), hasTimedOut ? 2 * pageSize : Infinity);
   }
 }

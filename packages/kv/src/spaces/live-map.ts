@@ -20,6 +20,7 @@ const MAX_BACKOFF_MS = 10_000;
  * The server ignores a progress request while the watch is catching up, so the request is repeated at this interval.
  */
 const PROGRESS_RETRY_MS = 200;
+/** The value of `mvccpb.EventType.DELETE`. */
 const DELETE = 1;
 
 /** The state of a stored key, whether or not the codecs can decode it. */
@@ -197,17 +198,20 @@ class LiveMap<V, K> implements Live<K, V> {
       if (this.#lifetime.signal.aborted) throw new KvError('closed', 'the live map was disposed of');
     };
     throwIfStopped();
-    let [target, readAt] = [Infinity, -1];
+    let target = Infinity;
+    // The value of `#connections` when the target was last read.
+    let readOnConnection = -1;
     // Until the watch is back, the revision that was read may be that of another store.
     const isBehind = (): boolean => this.#revision < target || (this.stale && this.#source.hasStoreId);
     const startedMs = session.env.clock.monotonicMs();
     while (isBehind()) {
       // A new connection may lead to a restored store, which would never reach the target.
-      if (readAt !== this.#connections) {
+      if (readOnConnection !== this.#connections) {
         const before = this.#revision;
-        readAt = this.#connections;
+        readOnConnection = this.#connections;
         const { header } = await session.read({ signal }, (call) => session.client.get(this.#range.key, { countOnly: true, ...call }));
         target = Math.min(target, header?.revision ?? 0);
+        // The map is loaded again if the store's revision has gone back, or if a store without an ID, such as etcd, fails the check.
         const needsCheck = this.stale && !this.#source.hasStoreId;
         if ((header?.revision ?? 0) < before || (needsCheck && !(await this.#isSameStore(signal)))) await this.reload({ signal });
         continue;

@@ -1,6 +1,6 @@
-// The usual way of `getMany` to a server: `Keys.Values`, which returns the values in one buffer instead of a range for each key.
+// The request that `getMany` normally makes: `Keys.Values`, which returns the values in one buffer instead of a range for each key.
 //
-// The first request names all keys, so the server checks every permission and deletes any of them that is overdue before it
+// The first request names all keys, so the server checks every permission and deletes any key whose TTL has passed before it
 // picks the revision. If the values are too large for one response, the rest is read at that revision.
 import { assert, readUint64 } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
@@ -10,7 +10,10 @@ import type { Session } from '../session/session.ts';
 
 type Value = Pick<mvccpb.KeyValue, 'key' | 'value' | 'modRevision'>;
 
-/** Fewer keys gain nothing, and a server lets such a short transaction pass the long reads of its sender. */
+/**
+ * With fewer keys, packing gains nothing. A transaction is then better, because a server lets a short one overtake its sender's long
+ * reads.
+ */
 const MIN_KEYS = 5;
 const MAX_KEYS = 4096;
 const REVISION_BYTES = 8;
@@ -46,7 +49,7 @@ export async function readPacked(
     return found;
   } catch (error) {
     const failure = at === 0 ? orRolledBack(error) : error;
-    // Transactions take long keys a few at a time, and start again from the present.
+    // The caller's transactions can handle both: they send long keys a few at a time, and they start again at the current revision.
     if (failure instanceof KvError && (failure.code === 'too-large' || (failure.code === 'compacted' && at === 0))) return undefined;
     throw failure;
   }

@@ -1,4 +1,7 @@
-// Reads by key: `Space.get`, `getMany` and `entry`.
+// Reads by key: `Space.get`, `getMany` and `entry`, and the helpers with which writes read the keys that they will compare.
+//
+// An embedded store first tries to peek, which is a synchronous lookup in its memory, and makes a request only if that cannot tell. A
+// key is overdue if its TTL has passed, but the server has not deleted it yet.
 import { copyOut, typeNameOf } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, type keyspb, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import { dateAt } from '../arguments/date.ts';
@@ -57,7 +60,11 @@ export async function getMany<V, K>(ns: Namespace<V, K>, keys: Iterable<K>, opti
   return pairs.map((pair) => pair && ns.decodeValue(pair));
 }
 
-/** Only the first request waits for the deletion of its overdue keys, so the others can return some (overdue-reads.ts). */
+/**
+ * Reads keys at the current revision, without returning an overdue one. The server deletes the overdue keys of the first request before
+ * it picks the revision, but later requests read at that revision, and can return some (overdue-reads.ts). So their keys with a TTL are
+ * checked, and everything is read again if one has been deleted.
+ */
 async function readUnexpired(session: Session, keys: readonly Uint8Array[], call: Call): Promise<Found> {
   const { pairs, firstKeys } = await readChunks(session, keys, 0, call);
   const expiring = pairs.slice(firstKeys).filter((pair): pair is mvccpb.KeyValue => pair?.lease === KEY_EXPIRY_LEASE);
@@ -88,7 +95,10 @@ export async function readKeys(session: Session, keys: readonly Uint8Array[], at
   return (await readChunks(session, keys, at, call)).pairs;
 }
 
-/** With `latest-keys`, each request reads the present, and no values. `firstKeys` is the number of keys in the first request. */
+/**
+ * Reads keys in as many read-only transactions as that takes, all at the revision `at`, or at that of the first for 0. With
+ * `latest-keys`, each request reads the current revision, and no values. `firstKeys` is the number of keys in the first request.
+ */
 export async function readChunks(
   session: Session,
   keys: readonly Uint8Array[],
@@ -98,7 +108,8 @@ export async function readChunks(
   session.throwIfStopped(call.signal);
   const pairs: Found = [];
   const keysOnly = at === 'latest-keys';
-  let [revision, firstKeys] = [keysOnly ? 0 : at, 0];
+  let revision = keysOnly ? 0 : at;
+  let firstKeys = 0;
   for (let chunkKeys = MAX_TXN_OPS; pairs.length < keys.length;) {
     const requests = keys.slice(pairs.length, pairs.length + chunkKeys).map((key) => pb.RangeRequest.create({ key, revision, keysOnly }));
     const success = requests.map((value) => ({ request: { case: 'requestRange' as const, value } }));

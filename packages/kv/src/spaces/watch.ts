@@ -16,6 +16,7 @@ export type WatchOptions<K> = { readonly key?: K; readonly from?: number | undef
 type Source = AsyncGenerator<etcdserverpb.WatchResponse, void, undefined>;
 
 const WATCH_OPTIONS: OptionNames<WatchOptions<unknown>> = { key: is.selector(), from: true, ...BOUND_OPTIONS, signal: true };
+/** The value of `mvccpb.EventType.DELETE`. */
 const DELETE = 1;
 /** The event loop runs between the changes of one revision only if it has more than this many, as a large `clear` can. */
 const CHANGES_PER_TURN = 5000;
@@ -30,6 +31,7 @@ export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watc
   const created = Promise.withResolvers<number>();
   const checkBounds = (found?: Uint8Array): Promise<void> | undefined =>
     ns.boundTypes?.checkRead(session, options, { signal: scope.signal }, found);
+  // With tuple keys, `ready` also waits for the check that the bounds have the types of the stored keys (bound-types.ts).
   const ready =
     ns.boundTypes === undefined ? created.promise : created.promise.then((revision) => checkBounds()?.then(() => revision) ?? revision);
   const source = session.client.watch(key, {
@@ -38,6 +40,7 @@ export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watc
     onCreated: (revision) => created.resolve(revision),
     signal: scope.signal,
   });
+  // A generator does nothing until it is asked for a value, so this call is what starts the watch.
   const first = source.next();
   first.then(
     ({ done }) => done === true && created.reject(new KvError('cancelled', 'the watch was cancelled before it was established')),
@@ -60,7 +63,7 @@ export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watc
 /** Only the handle may refer to `changes`, so that a watch that nobody can read is garbage collected, and ends. */
 function handleOf<C>(ready: Promise<number>, changes: AsyncGenerator<C, void, undefined>): Watch<C> {
   const iterator = (): typeof changes => changes;
-  // A caller may keep nothing but `ready`.
+  // A caller may keep nothing but `ready`, so these handlers keep `changes` from being collected until it has settled.
   void ready.then(iterator, iterator);
   return { ready, [Symbol.asyncIterator]: iterator, [Symbol.asyncDispose]: async () => void changes.return().catch(() => undefined) };
 }
@@ -95,7 +98,7 @@ async function* read<V, K>(
   { source, first, signal, end, checkBounds, checked }: ActiveWatch,
 ): AsyncGenerator<Change<K, V>, void, undefined> {
   const { session } = ns;
-  // Any other failure also ends the stream, or makes the first event repeat the check.
+  // Only a TypeError of the check is thrown here. Any other failure also ends the stream, or makes the first event repeat the check.
   const throwIfWrongBound = (error: unknown): void => {
     if (error instanceof TypeError) throw error;
   };

@@ -1,11 +1,15 @@
 // Decides whose fault it is if a value passes its schema, but cannot be stored. Bad input is a SchemaError, to which a web server
 // responds with 400. A mistake of the program is a plain TypeError.
+//
+// The hard case is a schema that rejects or changes its own output. To tell the two causes apart, this file runs the schema again on
+// variations of the input (a `Trial`), such as a copy in which each string is tidied: trimmed, normalized or changed in case.
 import { isDate } from '../../arguments/date.ts';
 import { type SchemaIssue, pathOf, schemaErrorWith } from '../../errors/input-errors.ts';
 import { type Path, fieldAt, isRecord, nameOf } from '../fields.ts';
 import { MAX_DEPTH, mapStrings, tagOf } from './plain-data.ts';
 import { fieldsOf } from './rejections.ts';
 
+/** Trims a text, and changes only its characters outside ASCII, because only those can change their length with their case. */
 const beyondAscii = (text: string, change: (letters: string) => string): string => text.trim().replace(/\P{ASCII}+/gu, change);
 
 /** The ways in which a schema that tidies a string can change its length. */
@@ -35,6 +39,8 @@ export function isFaultOfInput(issues: readonly SchemaIssue[], pass: Pass, trial
   const placeOf = (issue: SchemaIssue): string => JSON.stringify(pathOf(issue));
   const tidied = TIDYINGS.map((tidy) => mapStrings(input, (text, isName) => (isName ? text : tidy(text))));
   const withTidyNames = mapStrings(input, (text) => text.trim());
+  // These are the places that the schema rejects once the input is tidy. An issue at such a place is the input's fault, and so is one
+  // at a place that the schema has reduced. `other` is the first issue that neither explains.
   const untidy = new Set([...tidied, withTidyNames].flatMap((each) => Array.from(trial(each).issues, placeOf)));
   const other = issues.find(
     (issue) => !untidy.has(placeOf(issue)) && !isReduced(fieldAt(input, pathOf(issue)), fieldAt(data, pathOf(issue))),
@@ -82,6 +88,7 @@ export function notReadable(cause: { readonly issues: readonly SchemaIssue[] }, 
 /** Returns the error for the part of `data` at `path`, which `findNotPlain` has found. */
 export function notPlain(data: unknown, path: Path, advice: string): Error {
   if (path.length < MAX_DEPTH) return new TypeError(`strict: ${nameOf(path)} is not plain data; ${advice}`);
+  // The path has `MAX_DEPTH` parts, so the message names only its start.
   const start = path.slice(0, 3);
   const message = `strict: ${nameOf(start)} is circular, or more than ${MAX_DEPTH} levels deep; store IDs instead of references`;
   // A request can be too deep, but only a program can build a cycle.

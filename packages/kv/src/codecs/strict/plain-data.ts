@@ -6,11 +6,12 @@ import { temporalTypeOf } from '../../arguments/temporal.ts';
 import { type Path, isRecord } from '../fields.ts';
 import { hasPrivateState } from '../hidden-state.ts';
 
-/** This also ends the walk of a cycle. */
+/** The deepest nesting that counts as plain data. The limit also ends the walk of a cycle. */
 export const MAX_DEPTH = 1000;
 
 type Parts = Readonly<Record<string | number, unknown>>;
 
+/** Returns the built-in tag of a value, such as `Map` for `[object Map]`. */
 export const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
 /** Returns the fields of a record, or the items of a collection as an array. A subclass may hold more, so it is no collection. */
@@ -28,6 +29,7 @@ const own = (parts: Parts, name: string | number): unknown => (Object.hasOwn(par
 /** A date counts as its time whatever its class, because fake timers replace `Date` with a subclass, unless it holds more, such as a zone. */
 export const isBareDate = (value: unknown): boolean => isDate(value) && Object.keys(value).length === 0 && !hasPrivateState(value);
 
+/** Whether a value is plain data without parts: a primitive, a typed array or a date. */
 function isAtom(value: unknown): boolean {
   if (typeof value !== 'object') return typeof value !== 'function' && typeof value !== 'symbol';
   return value === null || ArrayBuffer.isView(value) || isBareDate(value);
@@ -108,6 +110,7 @@ export function mapStrings(
   return tagOf(value) === 'Set' ? new Set(items) : new Map(entries.sort(([a], [b]) => rankOf(a) - rankOf(b)));
 }
 
+/** `rankOf` sorts the keys of a map as an object sorts its own: integers by their value, and all others after them, with this rank. */
 const NO_INDEX = 2 ** 32;
 const rankOf = (key: unknown): number =>
   (typeof key === 'string' || typeof key === 'number') && /^(0|[1-9]\d*)$/.test(String(key)) ? Math.min(Number(key), NO_INDEX) : NO_INDEX;

@@ -1,12 +1,18 @@
-// What the caller's value says beyond its encoding: which object is which, and which fields it sets to `undefined`.
+// What the value that a caller writes says beyond its encoding: which object is which, and which fields it sets to `undefined`. Both
+// decide whether a stored field that the schema does not know is kept, and in which object.
 import { isRecord } from '../fields.ts';
 import { positionsIn } from './items.ts';
 import { type Fields, entriesOf, isObject, itemsOf, partOf, recordsIn } from './parts.ts';
 
+/**
+ * Walks two trees side by side: the caller's `value`, and the `data` that results from encoding and parsing it. The methods take
+ * objects of the data, and tell what the caller had in their place.
+ */
 export class Given {
   /** The caller's object for each object of the encoded data. */
   readonly #sources = new Map<Fields, object>();
   readonly #visited = new Set<object>();
+  /** The caller's objects that occur more than once in the value. */
   readonly #shared = new Set<object>();
   /** The names that are `undefined` in objects which the codec stores in another place, or in another form. */
   readonly #strays = new Set<string>();
@@ -40,6 +46,7 @@ export class Given {
     return source === undefined ? this.#filledIn.get(object) === true : isSetToUndefined(source, name);
   }
 
+  /** Returns whether the caller's value has nothing in the place of this object, so that the schema has filled it in. */
   lacks(object: Fields): boolean {
     return this.#filledIn.has(object);
   }
@@ -48,7 +55,10 @@ export class Given {
     return this.#displaced.has(item);
   }
 
-  /** Returns whether the caller may have meant to. */
+  /**
+   * Returns whether the caller may have meant to remove this field. That is so if the object cannot be traced to one of the caller's,
+   * and the caller has set the name to `undefined` in an object that cannot be traced either.
+   */
   mayRemove(object: Fields, name: string): boolean {
     return !this.#sources.has(object) && this.#strays.has(name);
   }

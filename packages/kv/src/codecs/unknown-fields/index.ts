@@ -50,6 +50,7 @@ export interface Received {
 /** A fault of a `rewrite`, rather than of one record. */
 export class UnnamedFieldError extends TypeError {}
 
+/** Marks the encoder of a codec whose schema may strip fields, and attaches the functions that this module needs of it. */
 export function markStripping<E extends object>(encode: E, stripping: Stripping): E {
   return Object.assign(encode, { [STRIPPING]: stripping });
 }
@@ -128,7 +129,11 @@ interface Placement {
   readonly doubtful?: Field;
 }
 
-/** `changedData` returns the parsed `change.encoded`, which has the targets. */
+/**
+ * Finds the unknown fields of a stored record, and for each the object of the changed data to which it must be added. If that is
+ * unclear for some field, it returns that field as `doubtful`. `changedData` returns the parsed `change.encoded`. `isElsewhere` means
+ * that the stored record is not the one being written, but one from which the caller has taken objects.
+ */
 function placeUnknownFields(
   stripping: Stripping,
   storedBytes: Uint8Array,
@@ -144,6 +149,7 @@ function placeUnknownFields(
   const unknown = ignoredAmong(stripping, stored, stripped, (field) => toggleField(field.stored, field));
   if (unknown.length === 0) return { kept: [] };
 
+  // Find out what the change has made of each object that the caller has seen.
   const changed = changedData();
   const given = new Given(change.given, changed);
   const successors = findSuccessors(seen, changed, {
@@ -162,6 +168,8 @@ function placeUnknownFields(
     removals.getOrInsert(group, new Map()).getOrInsertComputed(name, () => group.every((object) => given.removes(object, name)));
   const kept: Placement['kept'][number][] = [];
   const handedOut = new Set(received?.parts.values());
+  // If the schema has reordered a list, a field's object may be unknown. Any object that shares a field name with it is then a
+  // candidate.
   const lookalikes = new Map<string, Fields[]>();
   const lookalikesOf = (field: Field): Fields[] =>
     lookalikes.getOrInsertComputed(field.kind, () =>
@@ -180,7 +188,7 @@ function placeUnknownFields(
       if (partOf(target, field.name) === undefined) kept.push({ ...field, target });
     }
   }
-  // A field must not override the change, as the stale one of a field's two names could.
+  // A kept field must not alter what the schema reads from the new value. It could if it is the old name of a renamed field.
   return { kept: ignoredAmong(stripping, changed, kept, (field) => toggleField(field.target, field)) };
 }
 
@@ -190,6 +198,7 @@ function readAgain(stripping: Stripping, storedBytes: Uint8Array): unknown {
   return seenBytes === undefined || equalBytes(seenBytes, storedBytes) ? undefined : stripping.parse(seenBytes);
 }
 
+/** Maps each object of `seen` that the caller has received and put into the new value to its places in the changed data. */
 function passedBack({ parts }: Received, given: Given): Map<Fields, Fields[]> {
   const places = new Map<Fields, Fields[]>();
   for (const [place, object] of given.sources) {

@@ -1,12 +1,17 @@
-// Follows the items of a list through a schema, which may sort them.
+// Finds the position that each item of a list has in a schema's output, because the schema may sort the list.
+//
+// Items are compared by their leaves: the primitives and dates in their fields, and the lengths of their lists. An item contradicts
+// another if the two have different leaves at one path. A leaf that only one has proves nothing, because a schema adds and strips
+// fields.
 import { dateAt, isDate, unixMsOf } from '../../arguments/date.ts';
 import { temporalTypeOf } from '../../arguments/temporal.ts';
 import { isRecord } from '../fields.ts';
 import { isObject, itemsOf } from './parts.ts';
 
+/** The leaves of one item, by their paths. */
 type Leaves = ReadonlyMap<string, unknown>;
 
-/** A caller's value may have a cycle. */
+/** Leaves are collected only to this depth, which also ends the walk if a caller's value has a cycle. */
 const MAX_DEPTH = 3;
 
 /**
@@ -24,6 +29,7 @@ export function positionsIn(output: readonly unknown[], input: readonly unknown[
   // A single item has no other to change places with.
   if (misplaced.length < 2) return positions;
 
+  // Look for a path whose leaves match the misplaced items one to one with their new positions.
   for (const path of misplaced[0]?.from.keys() ?? []) {
     const byLeaf = new Map(misplaced.map(({ at, to }) => [to.get(path), at]));
     const found = misplaced.map(({ from }) => byLeaf.get(from.get(path)));

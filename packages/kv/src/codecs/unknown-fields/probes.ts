@@ -28,11 +28,11 @@ export interface Field {
   readonly seen: Fields;
   /** Its path without the keys of collections. The schema treats all fields of one kind alike. */
   readonly kind: string;
-  /** If not, the schema may have reordered a list around it, and `seen` may be another item. */
+  /** False if the schema may have reordered a list around the field, so that `seen` may be another item than `stored`. */
   readonly isFollowed: boolean;
 }
 
-/** An object with more fields is taken for a dictionary. */
+/** An object with more fields than this is taken for a dictionary, so its keys do not become part of a `kind`. */
 const MAX_FIELDS = 64;
 
 /** Returns what would be stored if these bytes were read and written back, or undefined if the schema rejects them. */
@@ -80,8 +80,9 @@ export function compareWithOutput(data: unknown, output: unknown): { readonly st
 }
 
 /**
- * Returns those of `fields` that make no difference to what the schema reads from `data`. It may read the others under an old name.
- * `toggle` adds a field to `data` or removes it, and a second call undoes that.
+ * Returns those of `fields` that make no difference to what the schema reads from `data`. A field that the output lacks can still make
+ * one, if the schema reads it as the old name of another. The fields are tried all at once, and if that fails, kind by kind. `toggle`
+ * adds a field to `data` or removes it, and a second call undoes that.
  */
 export function ignoredAmong<F extends Field>(stripping: Stripping, data: unknown, fields: F[], toggle: (field: F) => void): F[] {
   if (fields.length === 0) return fields;
@@ -92,7 +93,7 @@ export function ignoredAmong<F extends Field>(stripping: Stripping, data: unknow
     some.forEach(toggle);
     return read !== undefined && findDifference(usual, read) === undefined;
   };
-  // A computed default makes each read differ, which proves nothing.
+  // If two reads differ even without a toggle, as a computed default makes them, the test proves nothing, and all count as ignored.
   if (areIgnored(fields) || !areIgnored([])) return fields;
   return [...Map.groupBy(fields, ({ kind }) => kind).values()].filter(areIgnored).flat();
 }
@@ -102,7 +103,10 @@ export function toggleField(object: Fields, { name, value }: Pick<Field, 'name' 
   else Reflect.deleteProperty(object, name);
 }
 
-/** Returns the edits across which the schema knows other fields. Each side borrows the fields that only the other has, to see if they last. */
+/**
+ * Returns the edits that turn an object into another member of a union, for which the schema knows other fields. Each side of an edit
+ * temporarily gets the fields that only the other side has. If the schema then strips a field of that object, the edit is one of them.
+ */
 export function conversionsAmong(stripping: Stripping, data: Record<keyof Edit, unknown>, edits: readonly Edit[]): Set<Edit> {
   const strippedOn = (side: keyof Edit, other: keyof Edit): Edit[] => {
     const borrowed = edits.flatMap((edit) =>

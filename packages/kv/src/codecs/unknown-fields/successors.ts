@@ -1,4 +1,5 @@
-// Finds out what a change has made of each object in a record, by comparing the data before and after it.
+// Finds out what a change has made of each object in a record, by comparing the data before and after it. The result is the
+// object's successor, which inherits the stored fields that the schema does not know (index.ts).
 //
 // An object that the caller has received and passed back is itself, wherever it is now. The others are compared by their contents:
 //
@@ -51,6 +52,11 @@ export function findSuccessors(before: unknown, after: unknown, evidence: Eviden
   return new Comparison(before, after, evidence).successors;
 }
 
+/**
+ * The constructor does all the work. It first walks both versions side by side, and sorts their objects into those that have stayed in
+ * their place, left it, or newly arrived (`#pair`). It then finds the successors of those that have stayed (rule 1), and of those that
+ * have left (rules 2 and 3). Contents are compared by fingerprints, which are equal for equal data.
+ */
 class Comparison {
   readonly successors = new Map<Fields, Successor>();
   readonly #evidence: Evidence;
@@ -111,13 +117,15 @@ class Comparison {
     for (const [key, part] of entriesOf(after)) if (partOf(before, key) === undefined) this.#collect(this.#arrived, part, undefined);
   }
 
+  /** Pairs the items of a list that are unchanged, and counts the others as having left or arrived. `list` is the list after the change. */
   #pairItems(items: readonly unknown[], list: unknown, parent: Place | undefined): void {
     const isCompared = (item: unknown): boolean => isObject(item) && !this.#identified.has(item);
     const itemsNow = itemsOf(list) ?? [];
     const [old, now] = [items.filter(isCompared), itemsNow.filter(isCompared)];
     for (const [i, item] of items.entries())
       if (isCompared(item) && isCompared(itemsNow[i])) this.#positions.set(item, item as object).set(itemsNow[i], item as object);
-    // Equal contents at another position may be an edit. Only a call that cannot pass objects back needs to insert or remove copies.
+    // An item with equal contents at another position may be an edit of another item, and so is normally not paired. The exception is a
+    // call that has handed out no objects, and so can only pass copies, if its list differs by insertions alone or by removals alone.
     const isShifted = this.#evidence.passedBack === undefined && (this.#isWithin(old, now) || this.#isWithin(now, old));
     const successors = new Map(old.map((item, i) => [item, now[i]]));
     const unpaired = this.#byContents(now);
@@ -141,6 +149,7 @@ class Comparison {
     return found === some.length && !all.some(this.#evidence.isDisplaced) && !some.some(this.#evidence.isDisplaced);
   }
 
+  /** Applies rule 1. `gained` has the contents that are new in some place, and `lost` those that have disappeared from one. */
   #followStayed(edits: readonly Edit[], gained: readonly Groups[], lost: readonly Groups[]): void {
     const isAmong = (groups: readonly Groups[], object: Fields): boolean => groups.some((each) => each.has(this.#prints.of(object)));
     const edited = new Set(edits);
@@ -161,7 +170,9 @@ class Comparison {
     }
   }
 
+  /** Applies rules 2 and 3. `editedTo` has the new contents of the objects that were edited in their place. */
   #followLeft(editedTo: Groups, arrivals: Groups, departures: Groups): void {
+    // Rule 2. Equal objects are paired in order, but only if their unknown fields are equal too, and no more have arrived than left.
     const moves = new Map<Fields, Fields | undefined>();
     const mayBeEdited = new Set(this.#left.filter(({ list }) => this.#editedLists.has(list)).map(({ object }) => object));
     for (const [print, equals] of departures) {
@@ -171,6 +182,7 @@ class Comparison {
       if (areAlike && others.length <= equals.length) equals.forEach((object, i) => moves.set(object, others[i]));
     }
 
+    // Rule 3. The remaining arrivals are indexed, so that the candidates of each object are found without a scan.
     const moved = new Set(moves.values());
     const newByTrait = new Map<unknown, Fields[]>();
     const newByKey = new Map<unknown, Fields[]>();

@@ -1,4 +1,5 @@
-// Plans the writes that a transaction has buffered for indexed spaces.
+// Plans the writes that a transaction has buffered for indexed spaces. The plan has those writes, the changes of the index entries that
+// go with them, and the conditions under which all of that is valid.
 import { quote } from '@distrokv/base';
 import type { Call } from '../../api/call.ts';
 import { KvError } from '../../errors/errors.ts';
@@ -15,14 +16,20 @@ export interface BufferedRecord {
   readonly write: Put | Deletion;
 }
 
-/** The server would let a plain write pass, because the transaction compares the definition of the space for another reason. */
+/**
+ * Throws if `key`, which the transaction writes through a plain space, is a record of this indexed space. The server would not refuse
+ * that write, because the transaction already compares the space's definition for its indexed writes.
+ */
 export function checkOutside(table: Table<unknown, unknown>, key: Uint8Array): void {
   if (table.indexes.length === 0 || !isWithin(prefixRange(table.prefix), key)) return;
   const message = `${quote(key)} is in the indexed space ${quote(table.prefix)}; write it through the result of indexed()`;
   throw new KvError('refused', message, { reason: 'indexed', key });
 }
 
-/** The transaction's function never sees what this reads, so that need not come from its snapshot. */
+/**
+ * Returns one plan for all spaces. It reads the old records at the latest revision: the transaction's function never sees them, so they
+ * need not come from its snapshot.
+ */
 export async function planBuffered(records: readonly BufferedRecord[], call: Call): Promise<Plan> {
   // Two handles of one space need one plan, or both could claim the same key of a unique index.
   const bySpace = new Map<string, BufferedRecord[]>();
@@ -39,7 +46,7 @@ export async function planBuffered(records: readonly BufferedRecord[], call: Cal
   };
 }
 
-/** The handle with the lowest version decides, because it is the first to be outdated. */
+/** Plans the records of one space. Of several handles, it uses the one with the lowest version, which is the first to be outdated. */
 async function planSpace(records: readonly BufferedRecord[], call: Call): Promise<Plan> {
   const { table } = records.reduce((a, b) => (b.table.version < a.table.version ? b : a));
   const stored = await readLatest(

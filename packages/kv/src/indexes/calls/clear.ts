@@ -1,6 +1,7 @@
 // `Index.clear`: deletes the records that an index lists, in as many transactions as that takes.
 //
-// The entries only nominate records. Each is read again, and deleted on the condition that it still has a key within the bounds.
+// An index entry may be stale, so it only makes its record a candidate. Each such record is read, and deleted on the condition that
+// it still has an index key within the bounds.
 // `KeyOrder.deleteGradually` keeps the call in order with the other writes of this store, without making them wait for all of it.
 import type { Call, Guard } from '../../api/call.ts';
 import { KvError } from '../../errors/errors.ts';
@@ -37,10 +38,15 @@ export async function clearByIndex<V, K>(
           await session.order.deleteGradually(prefixRange(table.prefix), options, clearing);
           return clearing.deleted;
         });
+  // No commit has checked `holding` in this case.
   if (deleted === 0) await checkClaim(session, options);
   return deleted;
 }
 
+/**
+ * One call of `clear`, as the `GradualDeletion` that `KeyOrder` drives. `deleteRest` scans the index and deletes records in groups. A
+ * key that this store writes meanwhile is exempt from that scan, and goes to `deleteKey` instead, in its turn among those writes.
+ */
 class Clearing<V, K> {
   deleted = 0;
   readonly #table: Table<V, K>;
@@ -49,9 +55,12 @@ class Clearing<V, K> {
   readonly #options: Guard;
   readonly #call: Call;
   readonly #onCommit: () => void;
-  /** Whichever deletion comes first starts the check, and all wait for it. */
+  /** Checks that the bounds have the types of the stored keys. The first deletion starts the check, and all wait for it. */
   readonly #checkBounds: () => Promise<void> | undefined;
-  /** It starts at what fits if a record has one entry in each index, and shrinks to what the server accepts. */
+  /**
+   * The records in one transaction. It starts at what fits if a record has one entry in each index, and shrinks to what the server
+   * accepts.
+   */
   #groupSize: number;
 
   constructor(
@@ -78,7 +87,7 @@ class Clearing<V, K> {
       if (!(error instanceof KvError && error.code === 'unreadable')) throw error;
     });
     if (draft === undefined || draft.changes.length === 0) return;
-    // A call that rejects because the index is not built must not have deleted anything.
+    // A read of no records only checks that the index is complete. If it is not, the call must reject before it deletes anything.
     await new RecordReader(this.#table, this.#index, this.#call).read([], 0);
     await this.#checkBounds();
     await this.#deleteAlone(key, () => false);
@@ -88,7 +97,7 @@ class Clearing<V, K> {
     const table = this.#table;
     await this.#checkBounds();
     for await (const { pairs, revision } of scanRange(table.session, this.#range, this.#call, CHUNK)) {
-      // An index that is being dropped would seem to have no further records.
+      // This checks that the index is still complete. One that is being dropped would seem to have no further records.
       await new RecordReader(table, this.#index, this.#call).read([], revision);
       const keys = [...new Map(pairs.map(({ value: id }) => [mapKeyOf(id), table.keyOf(id)])).values()];
       for (let next = 0; next < keys.length;) await this.#deleteGroup(keys.slice(next, (next += this.#groupSize)), isExempt);
@@ -124,7 +133,10 @@ class Clearing<V, K> {
     if (changes.length > 0) this.#onCommit();
   }
 
-  /** It asks `isExempt` after the read, so that it cannot take the result of a later write for a record to delete. */
+  /**
+   * Reads the records, and returns the deletions of those that have an index key within the bounds. It asks `isExempt` only after the
+   * read, so that it cannot take the result of a later write for a record to delete.
+   */
   async #draft(keys: readonly Uint8Array[], isExempt: (key: Uint8Array) => boolean): Promise<Draft> {
     const table = this.#table;
     const records = (await readLatest(table.session, keys, this.#call)).filter((old) => old !== undefined);

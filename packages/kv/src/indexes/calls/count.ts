@@ -14,6 +14,10 @@ import type { Table } from '../definition/table.ts';
 
 type CountOptions = IndexBounds & { readonly at?: number | undefined } & Call;
 
+/**
+ * Scans the entries within the bounds, and subtracts the stale ones. If the range is longer than a page and none of its entries
+ * expires, the server counts it instead.
+ */
 export async function count<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, options: CountOptions): Promise<number> {
   const { at, signal } = checkOptions('count', options, { ...INDEX_BOUND_OPTIONS, at: true, signal: true });
   const reader = new RecordReader(table, index, options);
@@ -24,9 +28,11 @@ export async function count<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, o
   for await (const { pairs, revision, more, counted = 0 } of scanRange(table.session, range, { at, signal }, {})) {
     await index.boundTypes.checkRead(table.session, options, options, pairs[0]?.key);
     const expiring = pairs.filter(({ lease }) => lease !== 0n);
-    // A server that has counted past the page is etcd, which would load the whole range into memory to compare it.
+    // Asking the server is worthwhile if more pages follow, and can succeed only if no entry expires. A server that has counted past
+    // the page is etcd, which is not asked, because it would load the whole range into memory to compare it.
     if (mayAskServer && more && expiring.length === 0 && counted <= pairs.length + 1) {
       const response = await countIfNoneExpires(table.session, range as Range, { signal });
+      // A read of no records checks that the index was complete at the revision of the count.
       if (response !== undefined) return reader.read([], response.header?.revision ?? 0).then(() => response.count);
     }
     mayAskServer = false;
@@ -39,7 +45,10 @@ export async function count<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, o
   return total;
 }
 
-/** A member remembers both the outcome of the compare and the count, and keeps them up to date. */
+/**
+ * Counts the range in a transaction that requires all its keys to have no lease. Returns undefined if one has, or after a timeout. A
+ * member remembers both the outcome of the compare and the count, and keeps them up to date, so a repeated call is fast.
+ */
 async function countIfNoneExpires(session: Session, range: Range, call: Call): Promise<pb.RangeResponse | undefined> {
   const compare = [pb.Compare.create({ ...range, target: pb.CompareTarget.LEASE, targetUnion: { case: 'lease', value: 0n } })];
   const success = [{ request: { case: 'requestRange' as const, value: pb.RangeRequest.create({ ...range, countOnly: true }) } }];
@@ -55,7 +64,7 @@ async function countIfNoneExpires(session: Session, range: Range, call: Call): P
   }
 }
 
-/** An unreadable record counts, as it does in a plain space. */
+/** Whether an entry's record is gone, or no longer has that index key. An unreadable record is counted, as it is in a plain space. */
 export function isStale<V, K>(
   table: Table<V, K>,
   index: DeclaredIndex<V>,

@@ -1,4 +1,7 @@
 // Reads by an index. Entries, records and the definition are read at one revision, and each entry is checked against its record.
+//
+// An entry is a key in the index, whose value is the ID of a record. The definition is the stored list of the space's indexes. An
+// embedded store can look a key up synchronously in its memory, which is called peeking, and makes a request only if that fails.
 import { messageOf, quote } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
 import type { Call } from '../../api/call.ts';
@@ -31,7 +34,7 @@ interface Row<V, K> {
   record: Stored | undefined;
 }
 
-/** Like `get`, this is not an async function. */
+/** Implements `Index.find`. Like `Space.get`, this is not an async function, because an already resolved promise costs less. */
 export function find<V, K>(
   table: Table<V, K>,
   index: DeclaredIndex<V>,
@@ -125,7 +128,7 @@ export function checkingRecord<A>({ key, modRevision }: Stored, check: () => A):
   }
 }
 
-/** Stale entries do not count toward a limit, so it only sizes the first chunk of a scan. */
+/** Returns the page sizes for a scan of entries. Stale entries do not count toward `limit`, so it only sizes the first page. */
 export function chunkSizes(limit: number): { readonly firstKeys: number; readonly mostKeys: number } {
   return { firstKeys: Math.min(limit, MAX_CHUNK_ENTRIES), mostKeys: MAX_CHUNK_ENTRIES };
 }
@@ -181,23 +184,28 @@ export class RecordReader<V, K> {
 
   /** A `revision` of 0 is the current one. */
   async read(ids: readonly Uint8Array[], revision: number): Promise<readonly (mvccpb.KeyValue | undefined)[]> {
-    const [table, index, { at, signal }] = [this.#table, this.#index, this.#options];
+    const table = this.#table;
+    const index = this.#index;
+    const { at, signal } = this.#options;
     if (this.#view === undefined && isUnchanged(table, revision, signal) && table.view?.complete.includes(index) === true)
       this.#view = table.view;
     const keys = ids.map((id) => table.keyOf(id));
+    // Unless memory has shown the definition to be unchanged, it is read as the last key, together with the records.
     if (this.#view === undefined) keys.push(table.stateKey);
     const stored = await readKeys(table.session, keys, revision, { signal }).catch((error: unknown) => {
       throw at === undefined ? orRolledBack(error) : error;
     });
     this.#view ??= table.see(stored.pop());
     if (!this.#view.complete.includes(index)) throw incomplete(table, index);
+    // The index may have been built by another version of this process's key function (edited-functions.ts).
     if (!isTrusted(this.#view)) await checkFunctions(table, this.#view, { signal });
     return stored;
   }
 }
 
 function incomplete<V, K>(table: Table<V, K>, declared: DeclaredIndex<V>): IndexError {
-  const [{ prefix, view, version }, { name }] = [table, declared];
+  const { prefix, view, version } = table;
+  const { name } = declared;
   if (view?.invalid.includes(declared) === true) return table.invalidError(declared);
   const stored = view?.state;
   const isGone =

@@ -1,4 +1,5 @@
-// The writes of an indexed space outside transactions. Each reads its records, and commits a plan if they are unchanged.
+// The writes of an indexed space outside transactions. Each is an optimistic loop: it reads its records and drafts their changes,
+// `planChanges` adds the changes of the index entries, and the commit requires that nothing which was read has changed.
 import type { Call, Guard } from '../../api/call.ts';
 import { ConflictRetries, gaveUp } from '../../requests/conflict-retries.ts';
 import { KvError } from '../../errors/errors.ts';
@@ -22,10 +23,10 @@ import { trustedViewForWrite } from '../entries/edited-functions.ts';
 import { type RecordChange, planChanges, throwCountingEntries } from '../entries/plan.ts';
 import type { Table } from '../definition/table.ts';
 
-/** Far more than a server accepts in one transaction. It bounds what a `clear` that must fail reads. */
+/** The most records that `clear` reads. It is far more than a server accepts in one transaction, so a larger range must fail anyway. */
 const MAX_CLEARED = 4096;
 
-/** What one attempt of a write has read, and wants. */
+/** The changes that one attempt of a write wants to make, each with the old record that it has read. */
 export interface Draft {
   readonly changes: readonly RecordChange[];
   /** Further conditions on what it has read. */
@@ -46,6 +47,7 @@ export async function attempt<V, K>(table: Table<V, K>, draft: Draft, call: Call
   const outcome = await commit(table.session, conditions, plan.writes, call, true).catch(throwCountingEntries);
   if (outcome.error && required.includes(outcome.condition as Condition)) throw outcome.error;
   if (outcome.error) return { conflict: outcome.error };
+  // A plan with a duplicate has no writes. Its commit has only confirmed that the reads which showed the duplicate are still valid.
   if (plan.duplicate !== undefined) throw plan.duplicate;
   return { revision: outcome.response.header?.revision ?? 0 };
 }
@@ -60,7 +62,7 @@ export async function persist<V, K>(table: Table<V, K>, read: () => Promise<Draf
   }
 }
 
-/** Writes one record in its turn. `decide` may run more than once. */
+/** Writes one record, after this store's earlier writes to its key. `decide` runs again after each conflict. */
 export function writeRecord<V, K>(
   table: Table<V, K>,
   key: Uint8Array,
@@ -85,7 +87,8 @@ export async function set<V, K>(table: Table<V, K>, key: K, value: V, options: S
 
 export async function setMany<V, K>(table: Table<V, K>, pairs: Iterable<Pair<K, V>>, options: SetManyOptions): Promise<number> {
   const { session } = table;
-  const [writes, required] = [putsOfSetMany(table, pairs, options), claimConditions(options.holding)];
+  const writes = putsOfSetMany(table, pairs, options);
+  const required = claimConditions(options.holding);
   const keys = writes.map(({ key }) => key);
   const read = async (): Promise<Draft> => {
     const stored = await readLatest(session, keys, options);
@@ -113,7 +116,8 @@ export async function remove<V, K>(table: Table<V, K>, typedKey: K, options: { r
 
 /** It writes the record again, so that a concurrent write which has read the old TTL meets a conflict. */
 export async function touch<V, K>(table: Table<V, K>, typedKey: K, ttl: Ttl, options: Call): Promise<boolean> {
-  const [expiry, key] = [expiryOfTouch(table.session, ttl, options), table.encodeKey(typedKey)];
+  const expiry = expiryOfTouch(table.session, ttl, options);
+  const key = table.encodeKey(typedKey);
   let exists = false;
   await writeRecord(
     table,
@@ -133,7 +137,7 @@ export async function clear<V, K>(table: Table<V, K>, bounds: Bounds<K>, options
   const range = table.range(bounds);
   if (range === undefined) return clearNothing(table, bounds, options);
   const required = claimConditions(options.holding);
-  // Without records and entries, every index is right, even one that this process does not know.
+  // Clearing the whole space deletes all entries too. That leaves every index correct, even one that this process does not know.
   if (Object.keys(bounds).length === 0)
     return session.order.deleteRanges([range], options, () =>
       deleteRange(session, required, range, prefixRange(table.allEntries), options),

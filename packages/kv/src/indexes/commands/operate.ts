@@ -15,6 +15,8 @@ import { Progress, countKeys } from '../entries/progress.ts';
 import { type State, decodeState, encodeState, invalidated, isInvalid, isState, isUnfinished, rolledBack } from '../definition/state.ts';
 import { Table } from '../definition/table.ts';
 
+const SLASH = 0x2f;
+
 type AnyTable = Table<Uint8Array, Uint8Array>;
 
 export interface IndexedSpaceStatus {
@@ -45,7 +47,10 @@ export function invalidation(
   ];
 }
 
-/** Reads every key under `prefix`, except most of those in the indexed spaces. The space `prefix` itself is included. */
+/**
+ * Yields the status of the indexed space `prefix`, if it is one, and otherwise of each indexed space under it. It finds them by
+ * scanning the keys for definitions. If a page ends among the records or the index entries of such a space, the scan jumps past them.
+ */
 export async function* listIndexedSpaces(store: Store, prefix: Uint8Array): AsyncGenerator<IndexedSpaceStatus> {
   const { session } = namespaceOf(store);
   // A user may have access to a folder, and none to the keys beside it.
@@ -73,6 +78,7 @@ export async function* listIndexedSpaces(store: Store, prefix: Uint8Array): Asyn
   }
 }
 
+/** If `key` is an index entry, returns the range of all entries of its space. */
 function entriesAround(key: Uint8Array): Range | undefined {
   const folder = '.index/by/';
   const at = Buffer.from(key).indexOf(folder);
@@ -139,7 +145,8 @@ async function dropAll(table: AnyTable): Promise<void> {
   await table.store(view, { ...view.state, dropping: [] }, {});
 }
 
+/** Returns a handle that reads the space as bytes and declares no index, or undefined if `prefix` cannot be that of an indexed space. */
 export function tableOf(store: Store, prefix: Uint8Array): AnyTable | undefined {
-  if (prefix.at(-1) !== 0x2f || !isGuardable(prefix)) return undefined;
+  if (prefix.at(-1) !== SLASH || !isGuardable(prefix)) return undefined;
   return new Table(namespaceOf(store.space(prefix, bytes, bytes)), { version: 1, indexes: {} });
 }

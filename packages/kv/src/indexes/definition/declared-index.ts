@@ -1,4 +1,7 @@
 // One index as this process declares it. It translates values and bounds into the keys of entries (../../../FORMAT.md).
+//
+// An entry is the index's prefix, followed by the index key as an encoded tuple. In an index that is not unique, a zero byte and the
+// record's ID follow, so that records with equal index keys have distinct entries.
 import { concatBytes, crc32Pure, is, messageOf, prefixEnd, utf8, writeTuple } from '@distrokv/base';
 import { type TuplePart, afterTuples } from '../../codecs/tuple.ts';
 import { isTime, timeMsOf } from '../../arguments/date.ts';
@@ -12,7 +15,7 @@ import { notAKeyPart, temporalTypeOf } from '../../arguments/temporal.ts';
 import type { IndexDefinition, IndexKey } from '../../api/indexes.ts';
 
 const NAME = /^[\w-]+$/;
-/** It sorts before every type code of a tuple, so a key's entries come before those of a longer key. */
+/** The byte before the ID. It sorts before every type code of a tuple, so a key's entries come before those of a longer key. */
 const SEPARATOR = 0;
 const AFTER_SEPARATOR = Uint8Array.of(SEPARATOR + 1);
 
@@ -103,6 +106,7 @@ export class DeclaredIndex<V> {
     return narrow(range, exact.key, exact.rangeEnd);
   }
 
+  /** `before` and `after` give the positions just before and just after all entries with one index key. */
   #between({ prefix, gt, gte, lt, lte }: Bounds<unknown>): Range | undefined {
     const before = (key: unknown): Uint8Array | undefined => (key === undefined ? undefined : this.encodeKey(key));
     const after = (key: unknown): Uint8Array | undefined =>
@@ -110,6 +114,7 @@ export class DeclaredIndex<V> {
     const range = narrow(narrow(prefixRange(this.prefix), before(gte), before(lt)), after(gt), after(lte));
     if (prefix === undefined) return range;
     const first = this.encodeKey(prefix);
+    // A tuple as a prefix matches whole parts. A string or bytes match the start of the first part, so their terminator is cut off.
     if (typeof prefix !== 'string' && !(prefix instanceof Uint8Array)) return narrow(range, first, afterTuples(first));
     const unterminated = first.subarray(0, -1);
     return narrow(range, unterminated, prefixEnd(unterminated));

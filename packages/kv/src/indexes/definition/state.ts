@@ -1,4 +1,8 @@
 // The stored definition of an indexed space (../../../FORMAT.md), and how it moves from one version to the next.
+//
+// The functions are pure. A migration goes from `started` to `finished`, or to `undone` if it fails. An operator can go back with
+// `rolledBack`, and a write that bypasses the indexes leads to `invalidated`. To keep an index means to update its entries with each
+// write. A rewrite is the application's function that converts every record to the shape of a new version.
 import { quote, utf8, parseJson } from '@distrokv/base';
 import { KvError } from '../../errors/errors.ts';
 
@@ -50,7 +54,7 @@ export function isState(value: unknown): value is State {
 
 export function decodeState(key: Uint8Array, value: Uint8Array): State {
   const state = parseJson(value);
-  // A library that does not know these two fields copies them when it finishes a migration.
+  // `previous` and `retiring` mean nothing after a migration, but a library that does not know them copies them when it finishes one.
   if (isState(state)) return isUnfinished(state) ? state : { ...state, previous: undefined, retiring: undefined };
   const remedy = 'upgrade this package if a later release has written it, or else delete the key and call migrate';
   throw new KvError('unreadable', `cannot decode the definition of indexes in ${quote(key)}; ${remedy}`, { key });
@@ -93,7 +97,8 @@ export function started(old: State | undefined, declared: Declaration): State {
   const next = { version, minVersion: rewriting ? version : (old?.minVersion ?? 1), rewriting, indexes };
   const previous = old === undefined ? NO_DEFINITION : (old.previous ?? definitionOf(old));
   if (!isUnfinished(next)) return { ...replacing(old, next), replaced: previous };
-  // A rewrite changes records, and this version cannot keep an index that it does not declare.
+  // The complete indexes that this version drops stay until the migration has finished, so that it can be undone. With a rewrite they
+  // go at once, because it changes records, and this version cannot keep an index that it does not declare.
   const retiring = rewriting ? [] : (old?.indexes ?? []).filter((index) => index.complete && !indexes.includes(index));
   return { ...replacing(old, { ...next, indexes: [...indexes, ...retiring] }), previous, retiring: retiring.map(({ name }) => name) };
 }
@@ -143,7 +148,10 @@ function asLost(index: StoredIndex): StoredIndex {
   return index.complete ? { ...index, complete: false, invalid: true } : index;
 }
 
-/** Only the entries of an index that is complete in `next` are kept. The others may come from a different key function. */
+/**
+ * Returns the state in which `next` replaces `old`. Only the entries of an index that is complete in `next` are kept. The other indexes
+ * of `old` are added to `dropping`, because their entries may come from a different key function.
+ */
 function replacing(old: State | undefined, next: Definition): State {
   const lost = (old?.indexes ?? []).filter(({ name }) => !next.indexes.some((index) => index.name === name && index.complete));
   return { format: 1, ...next, dropping: [...new Set([...(old?.dropping ?? []), ...lost.map(({ name }) => name)])] };

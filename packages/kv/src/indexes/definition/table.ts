@@ -27,10 +27,11 @@ const MAX_POLL_MS = 250;
 export interface View<V> {
   readonly state: State | undefined;
   readonly modRevision: number;
-  /** The stored indexes that this process declares, and those of them that it may read. */
+  /** The stored indexes that this process declares, and whose entries its writes therefore update. */
   readonly kept: readonly DeclaredIndex<V>[];
+  /** Those of `kept` that are fully built, and may be read. */
   readonly complete: readonly DeclaredIndex<V>[];
-  /** Those that have been complete, and must be built again. */
+  /** Those of `kept` that have been complete, and must be built again. */
   readonly invalid: readonly DeclaredIndex<V>[];
   /** Whether this process can keep everything that the definition promises. */
   readonly isWritable: boolean;
@@ -38,6 +39,11 @@ export interface View<V> {
   readonly condition: Condition;
 }
 
+/**
+ * The state behind one result of `indexed`: the version and the indexes that this process declares, the keys under `NAME.index/`, and a
+ * cached `View` of the stored definition. Processes of different versions share a space, so the two definitions can differ. The cache
+ * may be out of date, which is safe because each write has the view's `condition`, and a failure of that clears the cache.
+ */
 export class Table<V, K> extends Namespace<V, K> {
   readonly version: number;
   readonly upgradesFrom: number;
@@ -126,7 +132,10 @@ export class Table<V, K> extends Namespace<V, K> {
     return encoded;
   }
 
-  /** Throws a TypeError if the rewrite changes its own result. One that throws for it damages nothing. */
+  /**
+   * Throws a TypeError if the rewrite changes its own result. A rewrite that throws for its own result passes, because it damages
+   * nothing.
+   */
   checkIdempotent(key: Uint8Array, rewritten: Uint8Array): void {
     const once = { key, value: rewritten, modRevision: 0 };
     try {
@@ -195,6 +204,11 @@ export class Table<V, K> extends Namespace<V, K> {
       const view = await this.load(call);
       const { state } = view;
       if (view.isWritable || state?.previous === undefined) return this.checkWritable(view);
+      // An unfinished migration is in the way, and there are four cases:
+      // - This process lacks only indexes that the migration is about to drop, so it drops them now.
+      // - It could not write under the previous definition either, so `checkWritable` throws.
+      // - A migrator is alive, so it waits for the outcome.
+      // - The migration was abandoned, so it undoes it.
       if (canWrite(this, withoutRetiring(state))) await this.store(view, withoutRetiring(state), call);
       else if (!canWrite(this, undone(state))) return this.checkWritable(view);
       else if (await this.migrators.isAnyAlive(call)) await this.#pause(view, polls.nextMs(), call);

@@ -28,7 +28,7 @@ const BULK_GROUP_RECORDS = 16;
 /** Another process has changed the definition, or the position of a rewrite. The caller must read them again. */
 export class Superseded extends Error {}
 
-/** A `catch` handler. */
+/** A `catch` handler that turns `Superseded` into undefined, and rethrows any other error. */
 export function ignoreSuperseded(error: unknown): undefined {
   if (error instanceof Superseded) return undefined;
   throw error as Error;
@@ -41,6 +41,7 @@ export async function allEnded(work: readonly (Promise<unknown> | undefined)[]):
 }
 
 export interface BackfillOptions<V> {
+  /** The indexes to which the records' entries are added. */
   readonly fill: readonly DeclaredIndex<V>[];
   /** If it is set, the records are rewritten, and must be those that follow this position. */
   readonly rewriteAt?: Position | undefined;
@@ -51,12 +52,15 @@ export interface BackfillOptions<V> {
   readonly onCommit: () => void;
 }
 
-/** It works under one revision of the definition, and throws `Superseded` when that has changed. */
+/**
+ * Commits the index entries, and any rewritten values, of the records that are passed to `run`. An instance works under one revision of
+ * the definition, and throws `Superseded` when that has changed.
+ */
 export class Backfill<V, K> {
   readonly #table: Table<V, K>;
   readonly #view: View<V>;
   readonly #options: BackfillOptions<V>;
-  /** It shrinks to what the server accepts. */
+  /** The number of records in one transaction. It shrinks to what the server accepts. */
   #groupSize: number;
 
   constructor(table: Table<V, K>, view: View<V>, options: BackfillOptions<V>) {
@@ -67,13 +71,17 @@ export class Backfill<V, K> {
     this.#groupSize = Math.max(1, Math.floor((MAX_TXN_OPS - 2) / (1 + options.fill.filter(({ isUnique }) => isUnique).length)));
   }
 
-  /** If it rejects, none of its writes is still in flight. */
+  /**
+   * Commits the records in concurrent groups, or one group at a time for a rewrite. If it rejects, none of its writes is still in
+   * flight.
+   */
   async run(records: readonly Stored[]): Promise<void> {
     let next = 0;
     const work = async (): Promise<void> => {
       try {
         while (next < records.length) await this.#commit(records.slice(next, (next += this.#groupSize)), true);
       } catch (error) {
+        // This stops the other loops after their current groups.
         next = Infinity;
         throw error;
       }
@@ -81,7 +89,10 @@ export class Backfill<V, K> {
     await allEnded(Array.from({ length: this.#options.rewriteAt === undefined ? CONCURRENT_GROUPS : 1 }, work));
   }
 
-  /** Most entries do not exist yet, so only the parts of a group that has failed read them first. */
+  /**
+   * Commits a group, and after a conflict or a faulty record, each of its halves. Most entries do not exist yet, so the first attempt
+   * (`assumesFree`) requires those of unique indexes to be absent. Only the later ones read them first.
+   */
   async #commit(group: readonly Stored[], assumesFree = false): Promise<void> {
     const half = Math.ceil(group.length / 2);
     try {
@@ -101,6 +112,10 @@ export class Backfill<V, K> {
     if (half < group.length) await this.#commit(group.slice(half));
   }
 
+  /**
+   * Reads one record again and commits it, with retries. If the record is skipped as unreadable, a second pass (`isPartial`) adds those
+   * of its entries that can be computed, because later writes assume that they exist.
+   */
   async #commitAlone(key: Uint8Array, isPartial = false): Promise<void> {
     const { session } = this.#table;
     try {
@@ -166,7 +181,10 @@ export function unindexable(key: Uint8Array, cause: unknown): KvError {
   return new KvError('unreadable', `cannot index ${quote(key)}: ${messageOf(cause)}; correct or delete the record`, { key, cause });
 }
 
-/** Runs a call of many commits. Its error does not deny their effects, but an IndexError keeps its class. */
+/**
+ * Runs a call that makes many commits, and reports each to `onCommit`. An error after the first commit is rethrown with `maybeApplied`,
+ * and an IndexError keeps its class.
+ */
 export async function inSteps<A>(run: (onCommit: () => void) => Promise<A>): Promise<A> {
   let hasCommitted = false;
   try {

@@ -2,8 +2,8 @@
 //
 // Before its first use of a definition, a process looks for the text of its functions among those that are known to match
 // (checked-functions.ts). Unknown text may be a bundler's work, so the index is compared with the records. Unlike `migrate`, this
-// repairs nothing, because it runs in the turn of a write that a repair might have to wait for. Nor does it store the text: an edited
-// function may agree with today's records, and `migrate` must still compare those that exist when it is deployed.
+// repairs nothing, because it can run inside a write, and a repair of the same key would queue behind that write. Nor does it store
+// the text: an edited function may agree with today's records, and `migrate` must still compare those that exist when it is deployed.
 import type { Call } from '../../api/call.ts';
 import { readLatest } from '../../spaces/reads.ts';
 import { Superseded } from './backfill.ts';
@@ -19,7 +19,10 @@ interface Evidence {
   readonly revisions: string;
 }
 
-/** A view belongs to one handle, and so stands for its functions together with one revision of the definition. */
+/**
+ * The views whose complete indexes are known to match this process's functions. A view belongs to one handle, and so stands for its
+ * functions together with one revision of the definition.
+ */
 const trusted = new WeakSet<object>();
 /** All calls share the comparison, and later ones its result, so that a faulty release does not scan the space at each call. */
 const comparisons = new WeakMap<object, Promise<Evidence | undefined>>();
@@ -54,6 +57,10 @@ export async function checkFunctions<V, K>(table: Table<V, K>, view: View<V>, ca
   trust(view);
 }
 
+/**
+ * Trusts the view, or throws if it finds a mismatch. If the keys of a remembered mismatch have changed since, it does neither, and
+ * forgets the comparison, so that the caller's loop makes a new one.
+ */
 async function checkOnce<V, K>(table: Table<V, K>, view: View<V>, call: Call): Promise<void> {
   const checked = await CheckedFunctions.read(table, call);
   const suspects = view.complete.filter((index) => checked.hasOnlyOthers(index));
@@ -67,7 +74,7 @@ async function checkOnce<V, K>(table: Table<V, K>, view: View<V>, call: Call): P
   if (comparisons.get(view) === comparison) comparisons.delete(view);
 }
 
-/** No caller's signal ends it, because others may be waiting too. */
+/** Returns the first mismatch that an edited function may have caused. It takes no signal, because several callers may wait for it. */
 async function compare<V, K>(table: Table<V, K>, view: View<V>, suspects: readonly DeclaredIndex<V>[]): Promise<Evidence | undefined> {
   try {
     for await (const { mismatches } of new Mismatches(table, { ...view, complete: suspects }, {}).all()) {

@@ -1,8 +1,8 @@
 // Compares the complete indexes with the records. `verify` and `migrate` use it, beside other writers.
 //
-// The only evidence is a record and an entry that disagree when both are read at one revision. Invariants 1 and 2 of plan.ts rule
-// that out for a healthy index, whatever is written or expires meanwhile. So the scans read the latest state, and only their
-// suspects are read again together.
+// The only evidence is a record and an entry that disagree when both are read at one revision. That cannot happen in a healthy
+// index, whatever is written or expires meanwhile, because a record has all its entries and none expires before it (plan.ts). So the
+// scans read the latest state, and only the pairs that seem to disagree, called suspects, are read again together.
 //
 // Looking up the record of each entry is the larger part of the work, and counting can replace it. An entry names one record, so
 // if the records of one revision have found as many entries as an index has at that revision, then it has no others.
@@ -57,7 +57,10 @@ interface Unproven<V> {
 
 type Pair = mvccpb.KeyValue | undefined;
 
-/** Its methods throw `Superseded` if a change of the definition could explain what they have found. */
+/**
+ * Finds the entries that are missing or stale, under one revision of the definition. It writes nothing. Its methods throw `Superseded`
+ * if a change of the definition could explain what they have found.
+ */
 export class Mismatches<V, K> {
   readonly #table: Table<V, K>;
   readonly #view: View<V>;
@@ -74,10 +77,12 @@ export class Mismatches<V, K> {
 
   /** Compares everything. It yields the mismatches of all entries before those of any record. */
   async *all(progress?: Progress): AsyncGenerator<Batch<V>> {
-    const [{ session }, records] = [this.#table, this.#table.range({})];
+    const { session } = this.#table;
+    const records = this.#table.range({});
     const indexes = this.#rewrites ? [] : this.#view.complete;
     const advance = await progress?.begin('check', [...indexes.map(({ prefix }) => prefixRange(prefix)), records]);
     const unproven = this.#rewrites ? { indexes, records } : yield* this.#whileHealthy(advance);
+    // Scan whatever the counting has not proved. The last round, without an index, scans the records.
     for (const index of [...unproven.indexes, undefined]) {
       for await (const { pairs } of scanRange(session, index ? prefixRange(index.prefix) : unproven.records, this.#call, CHUNK)) {
         // `close` ends a comparison here instead of waiting for it.
@@ -88,11 +93,16 @@ export class Mismatches<V, K> {
     }
   }
 
-  /** Compares the records of one revision, until it meets a mismatch or loses that revision, and then counts the entries. */
+  /**
+   * The fast pass. It compares the records of one revision, and then counts the entries of each index. It stops early if it meets a
+   * mismatch or that revision is compacted, and returns what is left to scan.
+   */
   async *#whileHealthy(advance: Advance | undefined): AsyncGenerator<Batch<V>, Unproven<V>> {
-    const [{ session }, { complete }] = [this.#table, this.#view];
+    const { session } = this.#table;
+    const { complete } = this.#view;
     const found = new Map(complete.map((index) => [index, 0]));
-    let [records, at] = [this.#table.range({}), 0];
+    let records = this.#table.range({});
+    let at = 0;
     try {
       for await (const { pairs, revision } of scanRange(session, records, this.#call, { mostKeys: CHUNK.mostKeys })) {
         session.throwIfNotAccepting();
@@ -110,8 +120,9 @@ export class Mismatches<V, K> {
         advance?.(count);
       }
     } catch (error) {
-      // A count may also be too long for one request.
       const { code } = orRolledBack(error) as Partial<KvError>;
+      // After a compaction, the caller's scans do the rest. So they do after the timeout of a count, which may be too long for one
+      // request.
       if (code !== 'compacted' && (code !== 'no-answer' || records !== undefined)) throw error;
     }
     return { indexes: [...found.keys()], records };
@@ -119,7 +130,8 @@ export class Mismatches<V, K> {
 
   /** Compares both ends of the space and of each index. */
   async isAnyInSample(): Promise<boolean> {
-    const [table, { complete }] = [this.#table, this.#view];
+    const table = this.#table;
+    const { complete } = this.#view;
     const ranges = [table.range({}), ...complete.map(({ prefix }) => prefixRange(prefix))];
     const [records = [], ...entries] = await readEnds(table.session, ranges, this.#call);
     const batches = await Promise.all([
@@ -148,7 +160,7 @@ export class Mismatches<V, K> {
     return { mismatches, records: 0, errors: [] };
   }
 
-  /** An entry outlives a record that has expired by design. */
+  /** Whether an entry should not exist. One with a TTL is meant to outlive its expired record, and an unreadable record proves nothing. */
   #isStale(index: DeclaredIndex<V>, entry: Stored, record: Stored | undefined): boolean {
     if (record === undefined) return entry.lease !== KEY_EXPIRY_LEASE;
     try {
@@ -158,7 +170,10 @@ export class Mismatches<V, K> {
     }
   }
 
-  /** Reads their entries at the revision `at`, or the latest ones for 0, and adds those that name their records to `found`. */
+  /**
+   * Finds the entries that these records lack, or that would not expire with them. It reads the entries at the revision `at`, or the
+   * latest ones for 0, and counts in `found` those that name their records.
+   */
   async #compareRecords(records: readonly Stored[], at = 0, found?: Map<DeclaredIndex<V>, number>): Promise<Batch<V>> {
     const errors: KvError[] = [];
     const wanted: (Suspect<V> & { readonly record: Stored })[] = [];
@@ -195,14 +210,18 @@ export class Mismatches<V, K> {
   }
 
   #wantedBy(record: Stored, errors: KvError[]): Entries<V> {
-    const [table, { complete }] = [this.#table, this.#view];
+    const table = this.#table;
+    const { complete } = this.#view;
     const entries = entriesOrNone(table, complete, record, errors);
     if (!this.#rewrites) return entries;
     const later = entriesOrNone(table, complete, rewrittenOrSame(table, record));
     return entries.filter(({ key }) => hasEntry(later, key));
   }
 
-  /** `judge` also gets the revision at which this store first had a definition. */
+  /**
+   * Reads the entry and the record of each suspect at one revision, and returns the mismatches that `judge` still finds. `definedAt` is
+   * the revision at which this store first had a definition.
+   */
   async #confirmed(
     suspects: Suspect<V>[],
     judge: (suspect: Suspect<V>, entry: Pair, record: Pair, definedAt: number) => Mismatch<V> | undefined,
@@ -239,7 +258,7 @@ export function entriesOrNone<V, K>(
   }
 }
 
-/** The dry run reports a record on which the rewrite fails. */
+/** Returns the record after the rewrite, or unchanged if the rewrite fails on it. The dry run reports such a record. */
 export function rewrittenOrSame<V, K>(table: Table<V, K>, record: Stored): Stored {
   try {
     return { ...record, value: table.rewritten(record) };
@@ -248,7 +267,10 @@ export function rewrittenOrSame<V, K>(table: Table<V, K>, record: Stored): Store
   }
 }
 
-/** Returns whether another function may have caused the mismatch. */
+/**
+ * Returns whether another key function may have caused the mismatch. `isNewVersion` means that the version is being raised, and
+ * `isNewText` that the index is only known to match functions with another source text.
+ */
 export function blamesFunction<V>({ kind }: Mismatch<V>, isNewVersion: boolean, isNewText: boolean): boolean {
   return kind === 'foreign' || (kind === 'stale' && isNewText) || (kind === 'missing' && (isNewText || isNewVersion));
 }

@@ -23,6 +23,10 @@ export interface CheckOptions {
   readonly isNewVersion: boolean;
 }
 
+/**
+ * Throws an IndexError if a mismatch may come from another key function, or cannot be repaired. It repairs any other, and then stores
+ * the hashes of this process's functions under `checkedKey`, so that the next start needs only a sample.
+ */
 export async function check<V, K>(table: Table<V, K>, view: View<V>, options: CheckOptions): Promise<void> {
   const { call, progress, onCommit, isNewVersion } = options;
   if (view.complete.length === 0) return;
@@ -39,8 +43,8 @@ export async function check<V, K>(table: Table<V, K>, view: View<V>, options: Ch
     }
   if (found === undefined && isKnown) return;
 
-  /** Returns false for a process that may only read, or whose store is full. */
-  const mayWrite = async (write: Write): Promise<boolean> => {
+  /** Commits one write. Returns false if the server refuses it, as for a process that may only read, or whose store is full. */
+  const tryWrite = async (write: Write): Promise<boolean> => {
     try {
       if ((await commit(table.session, [view.condition], [write], call)).error) throw new Superseded();
       return true;
@@ -51,13 +55,14 @@ export async function check<V, K>(table: Table<V, K>, view: View<V>, options: Ch
   };
   if (found !== undefined) {
     // If the repair fails, the next start must compare everything again.
-    if (!(await mayWrite({ deleteRange: singleKeyRange(table.checkedKey) }))) throw errorOf(found);
+    if (!(await tryWrite({ deleteRange: singleKeyRange(table.checkedKey) }))) throw errorOf(found);
     const onRejected = (error: KvError): never => {
       throw error;
     };
+    // Iterating makes the repairs. The batches that it yields are not needed.
     for await (const _ of repairing(table, view, { call, onRejected, onCommit }, progress));
   }
-  await mayWrite(checked.adding(view.complete));
+  await tryWrite(checked.adding(view.complete));
 }
 
 /** Yields the errors with which the existing indexes would stop a migration to a new version. */

@@ -17,7 +17,10 @@ const CHUNK = { mostKeys: 1000, isLatest: true } as const;
 /** Long enough for `Date.now()` to change. */
 const TICK_MS = 2;
 
-/** Yields an error for each record at fault. Throws a TypeError if the rewrite is. */
+/**
+ * Scans all records, and yields an error for each one that cannot be rewritten or indexed, or that duplicates a unique key. Throws a
+ * TypeError if the rewrite function itself is at fault.
+ */
 export async function* faultsOf<V, K>(
   table: Table<V, K>,
   view: View<V>,
@@ -61,7 +64,8 @@ export async function* faultsOf<V, K>(
         const name = mapKeyOf(entry.key);
         const owner = owners.get(name);
         const ownerKey = owner === undefined ? undefined : table.keyOf(Buffer.from(owner, 'latin1'));
-        // The two were read at different revisions, and one may have passed the key to the other.
+        // An earlier record had the same unique key. But the scan has read the two at different revisions, and one may have passed the
+        // key to the other. So they are read again together, and are duplicates only if both still have it.
         const [first, second] = ownerKey === undefined ? [] : await readKeys(session, [ownerKey, record.key], 0, call);
         if (ownerKey === undefined || !has(first, entry.key)) owners.set(name, mapKeyOf(entry.id));
         else if (has(second, entry.key)) yield duplicateOf(entry, ownerKey);

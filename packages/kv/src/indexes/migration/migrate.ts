@@ -37,6 +37,7 @@ import type { DryRunResult, MigrateOptions } from '../../api/indexes.ts';
 
 /** A crash repeats at most two chunks. */
 const CHUNK = { mostKeys: 2000, isLatest: true } as const;
+/** A call gives up if it has to start the migration more often than this, because other processes keep undoing it. */
 const MAX_STARTS = 3;
 
 export async function migrate<V, K>(
@@ -86,8 +87,14 @@ class Migration<V, K> {
     }
   }
 
+  /**
+   * Takes the next step that the stored definition calls for. An older stored version starts a migration. Otherwise, the order is:
+   * delete the entries of dropped indexes, backfill the unfinished ones, and check the complete ones. A process whose version is lower
+   * than the stored one normally only checks.
+   */
   async #step(view: View<V>): Promise<'done' | 'more'> {
-    const [table, { state }] = [this.#table, view];
+    const table = this.#table;
+    const { state } = view;
     if (state === undefined || state.version < table.version) {
       await this.#start(view);
       return 'more';
@@ -111,7 +118,9 @@ class Migration<V, K> {
   }
 
   async #dryRun(view: View<V>): Promise<DryRunResult> {
-    const [table, { state }, call] = [this.#table, view, this.#call];
+    const table = this.#table;
+    const { state } = view;
+    const call = this.#call;
     const isNew = state === undefined || state.version < table.version;
     const next = isNew ? started(state, table) : state;
     if (isNew) await this.#checkNoneSkipped(view);
@@ -125,7 +134,10 @@ class Migration<V, K> {
     return { errors };
   }
 
-  /** A rewrite may be removed from a definition once it has run. */
+  /**
+   * Throws unless this process declares the same indexes and rewrite as the stored definition of its version. A rewrite may be removed
+   * from the declaration once it has run.
+   */
   #checkDeclared({ kept }: View<V>, state: State): void {
     const { indexes, rewrite, version, prefix } = this.#table;
     const own = withoutRetiring(state);
@@ -147,9 +159,13 @@ class Migration<V, K> {
     throw new IndexError('outdated', `${problem}; ${remedy}`, { index });
   }
 
-  /** The store cannot know whether a version that it has never had came with a rewrite. */
+  /**
+   * Throws if the stored version is below `upgradesFrom`, unless the space is new and empty. The store cannot know whether a version
+   * that it has never had came with a rewrite.
+   */
   async #checkNoneSkipped(view: View<V>): Promise<void> {
-    const [table, { state }] = [this.#table, view];
+    const table = this.#table;
+    const { state } = view;
     const stored = (state?.rewriting === true ? state.previous?.version : undefined) ?? state?.version ?? 0;
     if (stored >= table.upgradesFrom) return;
     if (stored === 0) {
@@ -165,6 +181,7 @@ class Migration<V, K> {
     );
   }
 
+  /** Step 1: checks that the migration can succeed, and stores the new definition. */
   async #start(view: View<V>): Promise<void> {
     const table = this.#table;
     const state = started(view.state, table);
@@ -172,7 +189,8 @@ class Migration<V, K> {
     if (!state.rewriting) await this.#check(view, true);
     else for await (const error of faultsOfIndexes(table, view, true, this.#call, this.#progress)) throw error;
     await checkDeterministic(table, view, state.rewriting, this.#call);
-    // A rewritten record cannot be restored. And a migration that keeps being undone may have failed in other processes.
+    // A dry run comes first in two cases: before a rewrite, because a rewritten record cannot be restored, and if the migration keeps
+    // being undone, because a faulty record may have made it fail in other processes.
     const isStarved = ++this.#starts > MAX_STARTS;
     for await (const error of state.rewriting || isStarved ? faultsOf(table, view, state.rewriting, this.#call, this.#progress) : []) {
       if (this.#skips(error)) continue;
@@ -199,7 +217,8 @@ class Migration<V, K> {
   }
 
   async #backfill(view: View<V>, state: State): Promise<void> {
-    const [table, { onUnreadable }] = [this.#table, this.#options];
+    const table = this.#table;
+    const { onUnreadable } = this.#options;
     const position = await Position.read(table, this.#call);
     const backfill = new Backfill(table, view, {
       fill: view.kept.filter((index) => !view.complete.includes(index)),

@@ -26,22 +26,28 @@ export class DeathHook<T, R> {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Commits `changes` while the job's claim is the latest one. Rejects if `onDead` or its transaction fails. */
+  /**
+   * Runs `onDead`, and commits its writes together with `changes`, which make the job dead. `succeeded` is false if the job's claim is
+   * no longer the latest one. Rejects if `onDead` or its transaction fails.
+   */
   async commit(job: ClaimedJob, reason: Reason, changes: readonly etcdserverpb.RequestOp[]): Promise<{ readonly succeeded: boolean }> {
     const { session, keys, transact } = this.#queue;
     const { id } = job.todo;
     const lost = new KvError('lost', `job ${id} was cancelled or replaced, or its claim was lost`);
+    // A claim creates the job's `busy` key and writes its `tries` key, both at the revision `fence`. If either has changed, it is lost.
     const isCurrent = [createdAt(job.busy, job.fence), unchanged(keys.of('tries', id), job.fence)].map((condition): Condition => ({
       ...condition,
       diagnose: (found) => condition.diagnose(found) && lost,
     }));
     let conditions = isCurrent;
-    // A refusal would keep the job from ever dying, and with it the hook's other writes, such as a refund.
+    // A send in `onDead` is refused if a dead job has its ID. Failing the transaction for that would keep this job from ever dying, and
+    // would block the hook's other writes, such as a refund. So the send is left out, and becomes a warning.
     let refusals: Error[] = [];
     const onVoidSend = (refusal: Error): void => void refusals.push(refusal);
     const run = async (tx: Transaction<string>): Promise<void> => {
       refusals = [];
-      // The commit of a step that has timed out may still arrive, and `onDead` must not take that step for unfinished.
+      // The trail has the job's stored steps. It is read again and must stay unchanged, because the commit of a step that has timed out
+      // may still arrive, and `onDead` must not take that step for unfinished.
       const trail = job.trail && (await findTrail(session, keys, job.todo, 0, {}));
       if (trail !== undefined) conditions = [...isCurrent, nothingNewer(keys.trail(job.todo, 'step'), trail.revision)];
       await this.#call(tx, statusFrom(this.#queue, reportOfDeath(job, reason), trail) as DeadJob<T>);
@@ -70,6 +76,7 @@ export class DeathHook<T, R> {
 }
 
 function reportOfDeath({ todo: { id, lane, group }, value }: ClaimedJob, failure: Reason): JobFacts {
-  const [priority, { attempts }] = [priorityOf(lane), failure];
+  const priority = priorityOf(lane);
+  const { attempts } = failure;
   return { id, state: 'dead', group: group?.name, pair: { value }, priority, dueMs: undefined, attempts, progress: undefined, failure };
 }

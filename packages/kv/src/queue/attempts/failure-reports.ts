@@ -27,7 +27,7 @@ export interface AcknowledgedFailure {
   readonly recorded: Recorded | 'in-doubt';
 }
 
-/** The folder in which a failure was stored. */
+/** The folder of the queue in which a failure was stored: `reason` if it has made the job dead, and otherwise `error`. */
 type Stored = 'error' | 'reason' | 'nowhere';
 
 export class FailureReports<T, R> {
@@ -62,7 +62,8 @@ export class FailureReports<T, R> {
       return 'nowhere';
     });
     if (stored === 'nowhere') return;
-    const [onFailure, job] = [this.#onFailure, { id: claimed.todo.id, attempt: reason.attempts }];
+    const onFailure = this.#onFailure;
+    const job = { id: claimed.todo.id, attempt: reason.attempts };
     try {
       await onFailure({ value: this.#valueOf(claimed), job, error, isDead: stored === 'reason' });
     } catch (thrown) {
@@ -71,7 +72,7 @@ export class FailureReports<T, R> {
     }
   }
 
-  /** It is decoded anew, because the handler may have changed its copy. */
+  /** Decodes the job's value anew, because the handler may have changed its copy. */
   #valueOf({ value }: ClaimedJob): T | undefined {
     try {
       return decodeBorrowed(this.#queue.values, value);
@@ -86,13 +87,19 @@ export class FailureReports<T, R> {
     return ({ applied: isFinal ? 'reason' : 'error', superseded: 'error', lost: 'nowhere' } as const)[recorded];
   }
 
-  /** Rejects with `compacted` if the history no longer has the answer. */
+  /**
+   * Finds out whether a failure was stored although the response was lost. It looks at the current revision first. Failing that, it
+   * bisects the history between `held`, where the claim exists, and `ended`, where it does not, and looks at the revision that ended
+   * the claim. Rejects with `compacted` if the history no longer has the answer.
+   */
   async #search(failure: AcknowledgedFailure): Promise<Stored> {
     const { claimed } = failure;
-    let [held, ended] = [claimed.fence, await this.#revisionAfterClaim(claimed)];
+    let held = claimed.fence;
+    let ended = await this.#revisionAfterClaim(claimed);
     const latest = await this.#storedAt(failure, 0);
     if (latest !== 'nowhere') return latest;
-    // The start of a long claim may be compacted although its end is not.
+    // The start of a long claim may be compacted although its end is not, so a compacted revision counts as `held`. This is set while
+    // `held` is such a guess, in which case finding no failure proves nothing.
     let compaction: unknown;
     while (ended - held > 1) {
       const middle = Math.floor((held + ended) / 2);
@@ -109,7 +116,10 @@ export class FailureReports<T, R> {
     return stored;
   }
 
-  /** A request that is still on its way can be applied until the claim ends, which it does with a lease that is lost. */
+  /**
+   * Waits until the claim has ended, and returns a revision at which it is gone. Until then, an acknowledgement that is still on its
+   * way could be applied. The claim ends at the latest when its lease is lost.
+   */
   async #revisionAfterClaim(claimed: ClaimedJob): Promise<number> {
     const { session } = this.#queue;
     for (const startedMs = session.env.clock.monotonicMs(); ; await session.sleep(CLAIM_POLL_MS)) {

@@ -18,11 +18,15 @@ export function timeoutError(limitMs: number): KvError {
   return new KvError('lost', `the attempt exceeded its timeout of ${limitMs} ms`);
 }
 
+/**
+ * Owns the signal and the progress reports of one attempt. The signal aborts if the worker's lease or the job's claim (its `busy` key)
+ * is lost, at the deadline of `close`, and when the attempt ends, which the worker reports by disposing of this object.
+ */
 export class RunningJob implements Disposable {
   readonly job: Required<Job>;
   readonly #session: Session;
   readonly #claimed: ClaimedJob;
-  /** Created on first use, because an abort signal costs more than the rest of a short job. */
+  /** The scope of `job.signal`. It is created on first use, because an abort signal costs more than the rest of a short job. */
   #held: CancelScope | undefined;
   #monitoring: Disposable | undefined;
   #hasEnded = false;
@@ -42,7 +46,7 @@ export class RunningJob implements Disposable {
       id: todo.id,
       attempt,
       isLastAttempt,
-      // In a group, the view has the time at which the job's turn came.
+      // In a group, `todo.dueMs` is the time at which the job became the first, so the due time is taken from its key instead.
       due: dateAt((todo.group ? (keys.readTodo(todo.key) ?? todo) : todo).dueMs),
       fence,
       get signal() {

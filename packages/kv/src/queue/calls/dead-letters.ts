@@ -1,5 +1,11 @@
-// The space `NAME/dead/` of a queue. Deleting its jobs also deletes the reasons of their failures, in order with other calls on them.
-// With steps, it is `NAME/dead-steps/`. Each such job has keys in ranges that also hold unfinished jobs, so it is deleted on its own.
+// `Queue.dead`: the space of a queue's dead jobs. It is an ordinary space, with some methods replaced, because a dead job has other
+// keys beside its value.
+//
+// Without steps, the space is `NAME/dead/`. `delete` and `clear` also delete the jobs' keys under `reason/`, in order with the other
+// calls on those jobs.
+//
+// With steps, it is `NAME/dead-steps/`. Such a job also has an entry under `job/` and a trail of stored steps. Those lie in ranges that
+// hold unfinished jobs too, so each job is deleted in a transaction of its own.
 import { quote } from '@distrokv/base';
 import { QueueKeys, countDeadWithSteps, nestedIds, rangePages, readFailure, readerAtOneRevision, removalOf } from '@distrokv/queue-store';
 import type { Call, Guard } from '../../api/call.ts';
@@ -37,7 +43,10 @@ export function deadLetters<T>(session: Session, root: Space<string>, keys: Queu
   return withoutHiddenJobs(session, keys, dead);
 }
 
-/** A space has one prefix, so this one lacks the dead jobs with steps. Its reads reject if their answer would leave such a job out. */
+/**
+ * A space has one prefix, so `NAME/dead/` lacks the dead jobs with steps. This makes its `get`, `count`, `list` and `keys` reject if
+ * their answer would leave such a job out.
+ */
 function withoutHiddenJobs<T>(session: Session, keys: QueueKeys, dead: Space<T>): Space<T> {
   const check = async ({ signal }: Call = {}, id?: string): Promise<void> => {
     const range = id === undefined ? undefined : singleKeyRange(keys.of('dead-steps', id));
@@ -97,7 +106,10 @@ function removeWithSteps(
   });
 }
 
-/** Unless the job is dead, its key in `dead-steps/` is absent or a leftover. So is its trail, unless a successor has steps. */
+/**
+ * Plans the removal of a dead job with steps. If there is no such job, any key in `dead-steps/` is a leftover. The trail is then
+ * deleted too, unless it belongs to a later job with the same ID.
+ */
 function planRemoval(keys: QueueKeys, stored: StoredJob): Plan {
   const removal = stored.withSteps && stored.dead && removalOf(keys, stored);
   if (removal !== undefined) return planOf(removal);
@@ -110,7 +122,8 @@ function planRemoval(keys: QueueKeys, stored: StoredJob): Plan {
 
 async function clearWithSteps<T>(jobs: Namespace<T, string>, keys: QueueKeys, bounds: Bounds<string>, options: Guard): Promise<number> {
   checkClear(bounds, options);
-  const [{ session }, range] = [jobs, jobs.range(bounds)];
+  const { session } = jobs;
+  const range = jobs.range(bounds);
   await checkClaim(session, options);
   if (range === undefined) return 0;
   let deleted = 0;
@@ -129,7 +142,10 @@ async function clearWithSteps<T>(jobs: Namespace<T, string>, keys: QueueKeys, bo
   return deleted;
 }
 
-/** Rejects if either range has a key of a nested queue. The conditions fail if `NAME/dead` or `NAME/reason` gets a job afterward. */
+/**
+ * A queue that is named `NAME/dead` or `NAME/reason` has its keys in the ranges that `clear` deletes. This rejects if it finds such a
+ * key, and returns conditions that fail if one of those queues gets a job afterward.
+ */
 async function withoutNestedQueue(session: Session, keys: QueueKeys, jobs: Range, reasons: Range, call: Call): Promise<Condition[]> {
   const { read, revision } = await readerAtOneRevision(keys, sourceOf(session, call, true).read);
   const refusal = (key: Uint8Array): KvError =>

@@ -1,7 +1,8 @@
 // Gives a message to a job with steps, for `StepQueue.notify` and `Transaction.notify`.
 //
-// A message is a key in the job's trail. The job suspends itself only while that key is absent, and times out only then too. A
-// sender in turn requires the job and its `receive` to be unchanged, so no message falls between the two.
+// A message is a key in the job's trail, the range that holds its stored steps and messages. The job suspends itself, or times out,
+// only on the condition that this key is absent. A sender in turn requires the job and its `receive` step to be unchanged. So a job
+// never starts to wait for a message that has already come.
 //
 // A `receive` takes the first message of its name. A `waitFor` takes the next one, so a name can have several messages. They stay
 // until the job ends, and a repeated one is recognized by its `messageId`. A sender cannot know which kind of wait lies ahead, so a
@@ -61,14 +62,17 @@ export function notify(queue: Target, message: Message, options: Call): Promise<
   });
 }
 
-/** Reads the job at the revision `at`, or at the current one if that is 0. */
+/**
+ * Decides what `notify` returns, and plans the writes that store the message and wake a job that waits for it. It reads the job at the
+ * revision `at`, or at the current one if that is 0.
+ */
 export async function planMessage({ session, keys }: Target, message: Message, at: number, call: Call): Promise<Decision> {
   const { id, name, value, messageId } = message;
   const stored = await findJobAt(session, keys, id, at, call);
   const { revision, withSteps } = stored;
   const pair = stored.todo ?? stored.dead;
   if (pair === undefined) return { ...absenceOf(keys, stored), result: false, revision };
-  // It has no trail until it gets its token.
+  // A job that was sent without steps gets a trail only when a worker with steps first claims it.
   if (withSteps === undefined)
     throw new KvError(
       'conflict',
@@ -87,7 +91,10 @@ export async function planMessage({ session, keys }: Target, message: Message, a
     );
   const step = steps.find((each) => each.name === name);
   const last = steps.at(-1);
+  // The messages of one name are numbered from 0.
   const place = { name, number: Math.max(-1, ...(messages.get(name)?.keys() ?? [])) + 1 };
+  // The job is woken if its last step is an open wait for this message: a `waitFor` that lists the name, or else the `receive` of that
+  // name, which takes only the first message.
   const isWanted = last?.messages?.includes(name) ?? (last?.name === name && place.number === 0);
   const isAwaited = last?.kind === 'receive' && !last.taken && !last.isTimedOut && isWanted;
   const idEntry = messageId === undefined ? [] : [put(keys.messageId(withSteps, place), utf8(messageId))];
@@ -123,6 +130,7 @@ function answerWithoutStoring(
       );
     return equalBytes(same.value, value);
   }
+  // After the `receive` of this name has timed out, only a message with an ID is stored, and only if a `waitFor` has listed the name.
   const isTooLate = steps.some((step) => step.name === name && step.messages === undefined && step.isTimedOut === true);
   if (messageId !== undefined) return isTooLate && !steps.some((step) => step.messages?.includes(name)) ? false : undefined;
   return earlier.length > 0 || isTooLate ? false : undefined;

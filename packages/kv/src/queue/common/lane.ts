@@ -1,4 +1,5 @@
-// A worker's in-memory window on the start of one lane of a queue.
+// A worker's in-memory window on the start of one lane of a queue. A lane is a range under `todo/` whose jobs have one priority, and
+// whose keys sort by due time.
 //
 // Invariant: once the watch has caught up, the window holds exactly the lane's jobs that sort before `unread`. Pages
 // extend the window, and watch events keep it current. A job that is put behind the worker's position, because its

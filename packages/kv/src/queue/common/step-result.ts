@@ -1,9 +1,13 @@
-// Stores what a step has returned. The step's effect has happened by then, so a refusal would kill a job for having done its work.
+// Converts the result of a job's step to its stored form, and back. The step has had its effect by then, so nearly any value is
+// accepted: a refusal would make a job dead for having done its work.
 //
 // Plain JSON is stored as it is. But the compiler also accepts `NaN`, the `[undefined, undefined]` of a `Promise.all`, an instance
 // behind an interface, and anything behind `unknown`. Such a result is stored as the nearest JSON, which people and tools can read,
-// beside a table of the parts that stand for something else. The parts are numbered in the order of a depth-first walk.
-// The entry `undefined` or `null` also holds for the later nulls, so that a long list of either needs only one.
+// beside a table `types`. The parts of the result are numbered in the order of a depth-first walk, and the table has the type of each
+// part that stands for something else. For example, `[1, 2n]` is stored as `[1, "2"]` with `{ 2: 'bigint' }`.
+//
+// An object that occurs again is stored as null, with the number of its first occurrence in the table. An entry `undefined` or `null`
+// also holds for the later nulls, so that a long list of either needs only one.
 import { hex, utf8 } from '@distrokv/base';
 import type { StepRecord } from '@distrokv/queue-store';
 import { isError } from '../../codecs/error-fields.ts';
@@ -18,11 +22,12 @@ type Fields = Record<string, unknown>;
 
 /** Whether it is an array that may have named properties, as a match of a regular expression or the rows of a query do. */
 export function hasMoreThanItems(part: unknown): boolean {
-  // `Array.prototype` is an array, and the prototype of a subclass is not.
+  // An instance of a subclass may have some. Its prototype is not an array, whereas `Array.prototype` is. In any other array, the own
+  // names end with `length` unless properties were added.
   return Array.isArray(part) && (!Array.isArray(Object.getPrototypeOf(part)) || Object.getOwnPropertyNames(part).at(-1) !== 'length');
 }
 
-/** Throws a TypeError if the value has a promise, and `too-large` if it has no end. */
+/** Returns the stored form of a value. Throws a TypeError if it has a promise, and `too-large` if it has too many parts or levels. */
 export function withTypes(value: unknown): StoredResult {
   const types: Record<number, string | number> = {};
   const seen = new Map<unknown, number>();
@@ -68,7 +73,7 @@ function nearestJson(part: unknown): readonly [json: unknown, type?: string] {
   return [{ name, message, stack, ...(cause !== undefined && { cause }), ...dataOf(part) }, 'Error'];
 }
 
-/** `length` follows the enumerable properties, and precedes the others. */
+/** Turns an array with named properties into an object. `length` follows the enumerable properties, and precedes the others. */
 function fieldsOfArray(array: readonly unknown[]): Fields {
   const all = dataOf(array, Object.getOwnPropertyNames(array));
   const enumerable = Object.entries(all).filter(([name]) => Object.prototype.propertyIsEnumerable.call(array, name));
@@ -106,6 +111,7 @@ export function largestPart(json: unknown, path = 'result', minBytes = 0): { rea
   return largestPart((json as Fields)[name], `${path}.${name}`, bytes / 2) ?? { path: `${path}.${name}`, bytes };
 }
 
+/** The inverse of `withTypes`. It creates each object before its contents, so that those can refer back to it. */
 export function resultOf({ result, types }: StoredResult): unknown {
   if (types === undefined) return result;
   const parts: unknown[] = [];

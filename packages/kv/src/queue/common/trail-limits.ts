@@ -1,4 +1,5 @@
-// The limits of a job's trail, which each claim and each `get` reads whole. They apply to its steps, and again to its messages.
+// The limits of a job's trail, which is the range of keys that holds its stored steps and its messages. Each claim and each `get` reads
+// the whole trail. The limits apply to the steps, and separately to the messages.
 import { messageOf } from '@distrokv/base';
 import type { Codec } from '../../codecs/codec.ts';
 import { json } from '../../codecs/json.ts';
@@ -9,7 +10,7 @@ export const MAX_TRAIL_BYTES: number = 256 << 10;
 
 const anyJson = json();
 
-/** Unlike `json`, it refuses a value that would read back changed, such as a date. */
+/** The default codec of messages. Unlike `json`, it refuses a value that would read back changed, such as a date. */
 export const exactJson: Codec<unknown> = {
   encode(value) {
     try {

@@ -21,7 +21,8 @@ export function findActiveJob(stores: readonly Space<string>[]): Promise<string 
       const reporting = workers.find(({ state }) => state.isReporting());
       return reporting && `onFailure of queue ${reporting.state.keys.name}`;
     };
-    // One that ends during the reads may have sent a job that they miss.
+    // A running `onFailure` counts as activity. It is also looked for before the reads, because one that ends during them may have sent
+    // a job that they miss.
     const earlierReport = findReport();
     let revision = 0;
     for (const { session, state, isLimited } of workers) {
@@ -35,6 +36,7 @@ export function findActiveJob(stores: readonly Space<string>[]): Promise<string 
   });
 }
 
+/** Describes a claimed job, a due schedule or a due job. `isLimited` means that the worker's rate limit lets it start no job now. */
 async function findInQueue(session: Session, keys: QueueKeys, isLimited: boolean, read: QueueReader): Promise<string | undefined> {
   // Due times are rounded up.
   const nowMs = Math.ceil(session.env.clock.wallMs());

@@ -36,7 +36,10 @@ import { withMemory } from './source-in-memory.ts';
 import type { JobResult, JobState, JobStatus, QueueCounts } from '../../api/queue.ts';
 
 const STATES: readonly JobState[] = ['waiting', 'delayed', 'running', 'dead'];
-/** The places of all jobs. They are UTF-8, which has no byte 0xff. */
+/**
+ * A listing sorts its jobs, and makes its cursors, by a byte string called a job's place. This range has all places, because they are
+ * UTF-8, which has no byte 0xff.
+ */
 const ALL_PLACES: Range = { key: EMPTY, rangeEnd: Uint8Array.of(0xff) };
 
 type Report<T, R> = JobStatus<T> | JobResult<R> | undefined;
@@ -45,6 +48,10 @@ export function getJob<T, R>(queue: QueueConfig<T, R>, id: string, options: Call
   return untilNotCompacted(async () => reportFrom(queue, await findJob(queue.session, queue.keys, id, options), options));
 }
 
+/**
+ * Reads the job until it has no `todo` key, and so is done, dead or cancelled. Between two reads, it waits until a shared watch reports
+ * that the key was deleted. The interest in that event is registered before each read, so that none is missed.
+ */
 export async function waitForJob<T, R>(queue: QueueConfig<T, R>, id: string, options: Call): Promise<Report<T, R>> {
   const { session, keys } = queue;
   using scope = new CancelScope(session.env.timers, session.closed, options.signal);
@@ -90,7 +97,7 @@ export function oldestWaitingMs<T, R>(queue: QueueConfig<T, R>, options: Call): 
   return untilNotCompacted(() => readOldestWaitingMs(queue.keys, read, () => dueUntilMs(queue), readableLanes(queue)));
 }
 
-/** A loop follows the queue as it changes, and so survives history compaction. A page is read at one revision. */
+/** Joins two listings. A loop follows the queue as it changes, and so survives history compaction. `page` reads at one revision. */
 export function listJobs<T, R>(queue: QueueConfig<T, R>, state: JobState, options: JobListOptions): PagedListing<JobStatus<T>> {
   const { session, keys } = queue;
   const source = withMemory(session, sourceOf(session, options, true), options);
@@ -127,7 +134,10 @@ function groupOf({ group }: JobCountOptions): string | undefined {
   return group === undefined ? undefined : checkName('group', group);
 }
 
-/** A role that was granted the lanes one by one, before groups existed, still lists the jobs of those lanes. */
+/**
+ * Finds the queue's lanes, which are its ranges of jobs under `todo/`. If the user may not read them all, it finds only the priority
+ * lanes, so that a role which was granted those one by one can still list their jobs.
+ */
 function readableLanes<T, R>({ keys }: QueueConfig<T, R>): LaneFinder {
   return async (read) => {
     try {

@@ -1,5 +1,6 @@
 // The part of a worker that applies `keepDead`. It deletes each job in one transaction, as `cancel` does, because a TTL could
-// not cover a trail. Each pass reads the reasons of all dead jobs, so passes are a tenth of the period apart.
+// not cover the job's stored steps. Each pass reads the `reason/` keys of all dead jobs, which have the times of their deaths. So
+// passes are at least a tenth of `keepDead` apart.
 import { type QueueKeys, REASON_PAGES, rangePages, readFailure, removalOf } from '@distrokv/queue-store';
 import { retryTransient } from '../../requests/retry.ts';
 import type { Session } from '../../session/session.ts';
@@ -25,11 +26,13 @@ export class DeadExpiry {
 
   /** Runs until the signal aborts. */
   async run(): Promise<void> {
-    const [{ clock, timers }, signal] = [this.#session.env, this.#signal];
+    const { clock, timers } = this.#session.env;
+    const signal = this.#signal;
     const wakeup = new Wakeup(timers);
     signal.addEventListener('abort', () => wakeup.notify());
     while (!signal.aborted) {
       const oldestMs = await retryTransient(this.#session, signal, () => this.#pass());
+      // The next pass is due when the oldest dead job expires, but not before the minimum interval has passed.
       const nextMs = Math.max(oldestMs + this.#keepMs, clock.wallMs() + Math.max(MIN_INTERVAL_MS, this.#keepMs / 10));
       while (!signal.aborted && clock.wallMs() < nextMs) await wakeup.wait(nextMs - clock.wallMs());
     }
@@ -37,7 +40,8 @@ export class DeadExpiry {
 
   /** Resolves to the earliest time at which a remaining or a future dead job has died. */
   async #pass(): Promise<number> {
-    const [session, keys] = [this.#session, this.#keys];
+    const session = this.#session;
+    const keys = this.#keys;
     const nowMs = session.env.clock.wallMs();
     let oldestMs = nowMs;
     for await (const page of rangePages(sourceOf(session, { signal: this.#signal }, true).read, keys.range('reason'), REASON_PAGES)) {

@@ -2,7 +2,8 @@
 // attributed to it. It works like a readers-writer lock across all workers of the store, with one difference: both the
 // wait and the hold are limited in time. A job may be waiting for another job, and must not block that job forever.
 //
-// Repeated restarts make suspects of many jobs at once, so other jobs get an equal share of time between two suspects.
+// Such a job is called a suspect, and the time for which it holds back the other jobs is its turn. Suspects take their turns in order.
+// Repeated restarts make suspects of many jobs at once, so between two turns, other jobs may run for as long as the last turn took.
 import { CancelScope } from '../../common/cancel-scope.ts';
 import type { Session } from '../../session/session.ts';
 import { Wakeup } from './wakeup.ts';
@@ -16,6 +17,7 @@ export class Isolation {
   readonly #drained: Wakeup;
   /** The jobs of the store between their claim and their acknowledgement. */
   #inFlight = 0;
+  /** The suspects that are waiting for their turn, or having it. */
   #suspects = 0;
   /** The suspects whose turn has begun. */
   #holders = 0;
@@ -39,6 +41,7 @@ export class Isolation {
     return this.#holders > 0;
   }
 
+  /** A worker calls this before it claims any job, and `leave` after it has acknowledged that job. */
   enter(): void {
     this.#inFlight++;
   }
@@ -57,10 +60,12 @@ export class Isolation {
     const previous = this.#tail;
     const isQueued = this.#suspects++ > 0;
     this.#tail = previous.then(() => turn.whenAborted);
+    // A waiting suspect does not count as in flight, or it would wait for itself.
     this.leave();
     using stopping = new CancelScope(timers, signal);
     if (isQueued) {
       await Promise.race([previous, stopping.whenAborted]);
+      // No turn is active here, so the workers take other jobs again. Those get their share of time before this turn begins.
       await timers.yield();
       await this.#drain(this.#lastTurnMs, stopping);
     }

@@ -1,4 +1,8 @@
 // Runs the handler on a claimed job and applies the worker's retry policy to the outcome.
+//
+// Running and recording are separate: `run` calls the handler, and returns an `Acknowledge`, with which the worker stores the outcome.
+// So the worker can reuse the job's concurrency slot while that request is under way. A job with steps also has a trail, which is the
+// list of its stored steps (steps.ts).
 import { messageOf } from '@distrokv/base';
 import { type JobKey, NO_RESULT, describeError, isStepLane, readFailure } from '@distrokv/queue-store';
 import { decodeBorrowed, encodeWith } from '../../codecs/codec.ts';
@@ -38,7 +42,10 @@ export interface RunPolicy<T, R> extends RetryPolicy {
   readonly deathHook: DeathHook<T, R> | undefined;
 }
 
-/** Records the outcome of an attempt. It settles like the methods of `JobOutcomes`, or with `left` if this worker cannot run the job. */
+/**
+ * Records the outcome of an attempt. Resolves to whether that is known to have been applied, or to `left` if this worker cannot run the
+ * job and has left it to another.
+ */
 export type Acknowledge = () => Promise<boolean | 'left'>;
 
 interface Ending {
@@ -61,7 +68,10 @@ export class JobRunner<T, R> {
   readonly #batcher: TxnBatcher;
   /** The jobs whose handlers are running. */
   readonly #runs = new Map<QueuedJob, Run<T, R>>();
-  /** The latest trails at whose end this handler has thrown. If it later differs from one, no other release is to blame. */
+  /**
+   * The latest trails at whose end this handler has thrown (see `trailIdOf`). If the handler later reaches other steps than such a
+   * trail has, that is its own fault, and not a sign that another release has stored them.
+   */
   readonly #thrownAfter = new Set<string>();
   #hasAbandonedRun = false;
   #hasWarnedOfStuck = false;
@@ -73,7 +83,10 @@ export class JobRunner<T, R> {
     this.#batcher = batcher;
   }
 
-  /** Resolves when the handler has ended, and never rejects. Without `isInTurn`, the job is handed back instead. */
+  /**
+   * Resolves when the handler has ended, and never rejects. `isInTurn` is false for a job that is not known to be the first of its
+   * group, which is handed back instead.
+   */
   async run(claimed: ClaimedJob, isInTurn: boolean): Promise<Acknowledge> {
     // Another job of its group may be running. The job's key may remain, so it must be offered again.
     if (!isInTurn || claimed.todo.isGone) return () => this.#outcomes.handBack(claimed).then(() => false);
@@ -89,7 +102,10 @@ export class JobRunner<T, R> {
     return run.handedBack ?? (isFailure ? this.#withinSlot(acknowledge) : acknowledge);
   }
 
-  /** The next step may have more attempts than the worker. Only its handler can tell, so that gets one more run to reach the step. */
+  /**
+   * Whether the job has an attempt left. A job with steps gets one run beyond the worker's limit, because its next step may allow more
+   * attempts, and only running the handler up to that step can tell.
+   */
   mayRun(todo: JobKey, { attempt, stepAttempts, cause }: Try): boolean {
     // A step's failure is the handler's to catch, even if the limit has been lowered since.
     return cause !== undefined || attempt <= (stepAttempts ?? attemptsOf(this.#policy, todo) + Number(isStepLane(todo.lane)));
@@ -104,7 +120,10 @@ export class JobRunner<T, R> {
     return this.#queue.keys.hasSteps && trail === undefined;
   }
 
-  /** Every later handler waits for an acknowledgement. One that may run `onDead` therefore ends first, and holds up only its slot. */
+  /**
+   * With `onDead`, makes the acknowledgement now, while the job still has its slot. Every later handler waits for the acknowledgements
+   * that `run` has returned, so a slow `onDead` would otherwise hold up the whole worker.
+   */
   async #withinSlot(acknowledge: Acknowledge): Promise<Acknowledge> {
     if (this.#policy.deathHook === undefined) return acknowledge;
     const acknowledged = acknowledge();
@@ -127,12 +146,15 @@ export class JobRunner<T, R> {
     }
   }
 
+  /** Calls the handler, and chooses the acknowledgement by its result or its error. */
   async #attempt(run: Run<T, R>): Promise<Ending> {
     const { claimed, running } = run;
     const { session, values } = this.#queue;
     const { handler, timeoutMs } = this.#policy;
     using _running = running;
     const steps = (run.steps = claimed.trail && new Steps(this.#queue, claimed, running, this.#policy, this.#batcher));
+    // A run that ends at a retry or a sleep skips its `finally` blocks, so it may still hold a lock that this run needs. The handler is
+    // watched for that if this worker has ended such a run, or if the job has stored or failed a step before.
     if (steps !== undefined && (this.#hasAbandonedRun || steps.claimed.steps !== 0 || claimed.cause !== undefined))
       steps.watch(() => this.#warnOfStuck(claimed), 0);
     try {
@@ -172,6 +194,7 @@ export class JobRunner<T, R> {
     if (trails.size > MAX_REMEMBERED_TRAILS) trails.delete(trails.values().next().value as string);
   }
 
+  /** Handles a handler that has not reached the stored steps. The job is left to another worker, unless this handler is to blame. */
   #endingOfDifference(job: ClaimedJob, difference: UnknownStep): Ending {
     if (!this.#thrownAfter.has(trailIdOf(job))) return { acknowledge: () => this.#leave(job, difference) };
     const error = new PermanentError(
@@ -191,7 +214,8 @@ export class JobRunner<T, R> {
   async #complete(claimed: FinishedJob, result: R): Promise<boolean> {
     const { results, keep } = this.#queue;
     if (results === undefined) {
-      // Nobody repeats the `send` of an ID that was generated.
+      // A job with steps stores a placeholder result, which keeps its ID taken. A generated ID needs none, because nobody sends it
+      // again.
       const keepsId = claimed.trail !== undefined && !hasGeneratedId(claimed.todo);
       return keepsId ? this.#outcomes.completeWithResult(claimed, NO_RESULT, keep) : this.#outcomes.complete(claimed);
     }
@@ -205,6 +229,7 @@ export class JobRunner<T, R> {
     }
   }
 
+  /** Requeues the job after its backoff, or makes it dead if the failure is final. It then warns, and reports to `onFailure`. */
   async #fail(claimed: ClaimedJob, error: unknown, step?: Pick<RetryPolicy, 'backoff'> & { readonly isFinal: boolean }): Promise<boolean> {
     const { attempt } = claimed;
     const { backoff } = step ?? this.#policy;
@@ -229,7 +254,8 @@ export class JobRunner<T, R> {
     const attempts = this.#attemptsOf(claimed);
     const message = `no attempts are left after attempt ${attempt}: its worker crashed or lost its lease, or allowed more attempts`;
     warnOfJob(this.#queue, claimed, 'job-failed', `is not retried, because ${message}`, undefined, { attempt, attempts });
-    const [error, reason] = [new KvError('lost', message), this.#reasonOf({ message, stack: '' }, attempt)];
+    const error = new KvError('lost', message);
+    const reason = this.#reasonOf({ message, stack: '' }, attempt);
     return this.#report({ claimed, error, reason, isFinal: true }, this.#kill(claimed, reason));
   }
 

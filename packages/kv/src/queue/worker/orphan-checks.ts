@@ -1,7 +1,8 @@
-// The part of a worker that frees a group from the key of a sleeping job that no longer exists.
+// The part of a worker that frees a group from an orphan. That is the `todo/` key of a job with steps which no longer exists, so that
+// the index entry `job/<id>` does not name the key.
 //
-// A claim deletes a key that the index does not name (see `job-claims.ts`). But a delayed key is not claimed until it is due, and
-// would hold up its group until then. So the group lane reports each such key that may be an orphan.
+// A claim deletes an orphan (see `job-claims.ts`). But a delayed key is not claimed until it is due, and would hold up its group until
+// then. So `GroupLane` passes each delayed key that may be an orphan to `add`, and this loop checks them in the background.
 import { retryTransient } from '../../requests/retry.ts';
 import type { Session } from '../../session/session.ts';
 import type { JobClaims } from '../attempts/job-claims.ts';

@@ -1,5 +1,5 @@
-// A queue worker. One loop takes jobs from the worker's view of the queue (`queue-view.ts`) whenever a slot is free.
-// Each job is then claimed (`job-claims.ts`), run (`job-runner.ts`) and acknowledged (`job-outcomes.ts`) on its own.
+// A queue worker. One loop takes jobs from the worker's view of the queue (`queue-view.ts`) whenever one of its `concurrency`
+// slots is free. Each job is then claimed (`job-claims.ts`), run (`job-runner.ts`) and acknowledged (`job-outcomes.ts`) on its own.
 // The claims and acknowledgements of concurrent jobs are batched into shared requests (`txn-batcher.ts`).
 //
 // Claims are attached to the worker's lease. If the process crashes or is partitioned for longer than the TTL, the
@@ -174,6 +174,7 @@ export class QueueWorker<T, R> implements Worker {
     await this.ended;
   }
 
+  /** Runs the worker's loops until it stops accepting jobs. It then waits for the jobs that it has taken, and revokes its lease. */
   async #run(scheduler: Scheduler, chores: readonly (DeadExpiry | OrphanChecks | undefined)[]): Promise<void> {
     this.#accepting.signal.addEventListener('abort', this.#wake);
     this.#isolation.listeners.add(this.#wake);
@@ -205,6 +206,10 @@ export class QueueWorker<T, R> implements Worker {
     this.#accepting.abortAfter(0);
   }
 
+  /**
+   * The main loop. Each round does the first of these that applies: get a lease, yield so that a full batch of claims is sent, wait for
+   * a free slot or for the end of an isolated job, reserve permits of the rate limit, or take due jobs and start them.
+   */
   async #dispatch(): Promise<void> {
     const { env, client } = this.#session;
     const { signal } = this.#accepting;
@@ -268,6 +273,7 @@ export class QueueWorker<T, R> implements Worker {
         if (releaseGlobalSlot === undefined) return this.#release(todo, false);
       }
       const isAlone = this.#concurrency === 1 && this.#session.workers.size === 1;
+      // The first claim assumes that the job has never run. Otherwise it returns the job's attempts and crashes for a second claim.
       let result = await this.#claims.claim(todo, lease, FIRST_TRY, isAlone);
       if (result.kind === 'has-run') {
         const { next } = result;
@@ -327,6 +333,7 @@ export class QueueWorker<T, R> implements Worker {
     return cooldownMs;
   }
 
+  /** Returns a job to the view. Unless its key is known to be gone, it is offered again after the cooldown. */
   #release(todo: QueuedJob, isKeyGone: boolean, cooldownMs = COOLDOWN_MS): void {
     this.#view.release(todo);
     if (isKeyGone) return;

@@ -1,13 +1,16 @@
-// Plain data that is compared as a whole: a primitive, a date, a map, a set, or a list that has changed its length.
+// Checks the leaves of a value for changes that the application's `encode` has made. A leaf is plain data that is compared as a whole:
+// a primitive, a date, a map, a set, or a list that has changed its length. Each has three versions: as it was `given` to the write, as
+// it was `encoded`, and as the schema has `read` it from that encoding.
 //
-// If a leaf reads back changed, either the schema or `encode` has changed it. The encoding does not always tell which, because
-// `z.encode` trims and lowers on the schema's behalf. Such a leaf is a doubt. It is put back into the encoding as it was given,
-// and the change is the schema's own if the schema then reads the same.
+// If a leaf reads back changed, either the schema has changed it, which is fine, or `encode` has, which loses data. The encoding does
+// not always tell which, because `z.encode` trims and lowercases on the schema's behalf. Such a leaf is doubtful. It is put back into
+// the encoding as it was given, and the change is the schema's own if the schema then reads the same.
 import { type Path, fieldAt, nameOf } from '../../fields.ts';
 import { findDifference, findNotPlain, mapStrings, stringsOf } from '../plain-data.ts';
 import { type Place, type TrySchema, type Versions, withGiven } from './place.ts';
 
 const changed = (path: Path): string => `${nameOf(path)} would read back changed`;
+/** Removes the differences in spelling that a schema may tidy: the Unicode form, white space and case. */
 const withoutSpelling = (text: string): string => text.normalize('NFKC').replace(/\s+/g, '').toLowerCase().toUpperCase();
 const isEqualWith = (change: (text: string) => string, { given, read }: Place): boolean =>
   findDifference(mapStrings(read, change), mapStrings(given, change)) === undefined;
@@ -16,9 +19,9 @@ export class Leaves {
   readonly #given: unknown;
   readonly #encoded: unknown;
   readonly #trySchema: TrySchema;
-  /** The doubts that the encoding holds in the same place, and as they are read. */
+  /** The doubtful leaves that the encoding holds at their own path, and already in the form in which they are read. */
   readonly #inPlace: Place[] = [];
-  /** The doubts that `encode` has renamed or converted. They can be traced only by their text, so only its spelling may differ. */
+  /** The doubtful leaves that `encode` has renamed or converted. Only their text can trace them, so only its spelling may differ. */
   readonly #moved: Place[] = [];
 
   constructor({ given, encoded }: Versions, trySchema: TrySchema) {
@@ -31,9 +34,10 @@ export class Leaves {
   check(leaf: Place): string | undefined {
     const { given, encoded, read, path } = leaf;
     if (findDifference(read, given) === undefined) return undefined;
+    // `encode` has left the leaf as it was, and the schema reads it from there, so the change is the schema's.
     if (findDifference(encoded, given) === undefined && leaf.isAsked()) return undefined;
     if (findNotPlain(given) !== undefined) return changed(path);
-    // The copies are equal if only the integer keys of a map have moved.
+    // Copying with `mapStrings` sorts the integer keys of a map, so this accepts a map in which only those have changed their order.
     if (isEqualWith(String, leaf)) return undefined;
     if (findDifference(read, encoded) === undefined && leaf.isAsked()) this.#inPlace.push(leaf);
     else if (isEqualWith(withoutSpelling, leaf)) this.#moved.push(leaf);
@@ -68,6 +72,7 @@ export class Leaves {
     return surplus;
   }
 
+  /** Returns a copy of the encoding in which the doubtful leaves are as they were given. */
   #withGivenLeaves(): unknown {
     const spellings = new Map(this.#moved.flatMap(({ given }) => stringsOf(given)).map((text) => [withoutSpelling(text), text]));
     const respelled = mapStrings(this.#encoded, (text, isName) => (isName ? text : (spellings.get(withoutSpelling(text)) ?? text)));

@@ -1,4 +1,6 @@
-// One place in the three versions of a value, and the questions that records, instances and leaves all ask about it.
+// The types and helpers with which `strict` looks for a field that the application's `encode` has lost. The search compares three
+// versions of a value: the one that was given to the write, the result of `encode`, and what the schema reads from that. A `Place` is
+// one path, with what each version has there.
 import { isDate } from '../../../arguments/date.ts';
 import { type Path, type WatchedFields, fieldAt, fieldOf, isRecord, nameOf, watchFields } from '../../fields.ts';
 import { findDifference, findNotPlain, mapStrings, somePart } from '../plain-data.ts';
@@ -36,7 +38,10 @@ export function withGiven(encoded: unknown, places: readonly Place[]): unknown {
   return copy;
 }
 
-/** The first question runs the schema. */
+/**
+ * Returns a test of which fields the schema looks for in `encoded`. Its first call runs the schema once, on a copy that notes each
+ * lookup.
+ */
 export function askedFields(encoded: unknown, trySchema: TrySchema): AsksFor {
   let fields: WatchedFields | undefined;
   return (record, name) => {
@@ -54,10 +59,11 @@ export function isRestored(given: unknown, read: unknown): boolean {
   return findNotPlain(read) === undefined && findDifference(read, given) === undefined && !somePart(read, mayBeTime);
 }
 
+/** Matches ten digits, as in a Unix time, or a text such as `2030-01-31`, `1/31/2030`, `31.1.2030` or `9:30`. */
+const TIME_LIKE = /\d{10}|\d[-/]\d+[-/]\d|\d\.\d+\.\d{4}|\d:\d\d/;
+
 /** Recognizes a date, a Unix time, and either of them or a time of day as text. */
 const mayBeTime = (part: unknown): boolean =>
-  isDate(part) ||
-  ((typeof part === 'string' || typeof part === 'number' || typeof part === 'bigint') &&
-    /\d{10}|\d[-/]\d+[-/]\d|\d\.\d+\.\d{4}|\d:\d\d/.test(String(part)));
+  isDate(part) || ((typeof part === 'string' || typeof part === 'number' || typeof part === 'bigint') && TIME_LIKE.test(String(part)));
 
 export const leftOut = (path: Path): string => `encode leaves out ${nameOf(path)}`;
