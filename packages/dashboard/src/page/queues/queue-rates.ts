@@ -39,7 +39,7 @@ export class QueueRates {
     const totals = this.#seconds.get(second) ?? { sent: 0, done: 0, failed: 0, events: 0 };
     totals.events += events.length;
     this.#seconds.set(second, totals);
-    this.#seconds.delete(second - WINDOW_SECONDS - 1);
+    for (const earlier of this.#seconds.keys()) if (earlier < second - WINDOW_SECONDS) this.#seconds.delete(earlier);
     const deleted = new Set<string | undefined>();
     for (const { type, kv } of events) {
       const path = atob(kv.key).slice(this.#prefixLength);
