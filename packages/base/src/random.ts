@@ -37,7 +37,7 @@ export function randomFrom(uint32: () => number): Random {
 
 const rotl = (x: number, k: number): number => (x << k) | (x >>> (32 - k));
 
-/** Returns a deterministic generator. `seed` may be any number; its low 53 bits are used. */
+/** Returns a deterministic generator. `seed` may be any safe integer, whose bits are folded into 32. */
 export function seededRandom(seed: number): Random {
   // SplitMix32 expands the seed into the four state words.
   let s = (seed ^ Math.floor(seed / 0x1_0000_0000)) | 0;
