@@ -27,7 +27,10 @@ import type { World } from './world/world.ts';
 const ELECTION_DEADLINE_MS = 3 * 2 * serverDefaults.electionMs;
 /** The time that a member has to recover from its disk and start. */
 const START_DEADLINE_MS = 5000;
-/** A start that has met read errors asks its peers for a store ten times, a second apart. If they cannot help, it fails, and the next succeeds. */
+/**
+ * A member that has met read errors during its start asks its peers for a store ten times, a second apart. If they cannot help,
+ * that start fails, and the next one succeeds.
+ */
 const FUTILE_RECOVERY_MS = 10_000;
 /** The time that a new member has to obtain its ID, receive a snapshot and restart on it. */
 const JOIN_DEADLINE_MS = 20_000;
@@ -52,6 +55,7 @@ export interface LivenessOptions {
 /** A member that joins, or whose files are corrupt, cannot start before the others have a leader. */
 const hasStarted = ({ process, joins, disk }: Machine): boolean => process?.server !== undefined || joins !== 'no' || disk.isCorrupt;
 
+/** The constructor picks the core, and `run` heals it and waits for each kind of progress in turn. */
 export class LivenessPhase {
   readonly #options: LivenessOptions;
   readonly #random: Random;
@@ -62,7 +66,8 @@ export class LivenessPhase {
     this.#options = options;
     const { plan, world } = options;
     this.#random = seededRandom(plan.seed + 0.25 * 2 ** 32);
-    // The nemesis destroys no disk until every initial member has participated.
+    // The plan's victims are the machines whose disks may have been destroyed or corrupted. The nemesis does neither until every
+    // initial member has participated.
     const lost = world.isBootstrapped ? plan.victims : [];
     const healthy = world.machines.filter(({ index, isRetired, isSpare }) => !lost.includes(index) && !isRetired && !isSpare);
     const majority = Math.floor(plan.members / 2) + 1;
@@ -100,6 +105,7 @@ export class LivenessPhase {
         () => this.#areAlarmsCleared(),
         'all disks have free space, but the alarms were not cleared',
       );
+    // The core is healthy now, so each client's last few operations, the probes, must all be answered.
     let areProbesDone = false;
     world.spawn(() => this.#probeWithAllClients().then(() => (areProbesDone = true)));
     // Requests sent before the healing complete or time out during this wait.

@@ -28,6 +28,7 @@ export interface Plan {
    * faults may add.
    */
   readonly members: number;
+  /** Whether members are added and removed (`changing`), or one may lose its data and join again (`rejoin`). */
   readonly membership: 'fixed' | 'changing' | 'rejoin';
   readonly machines: readonly { readonly clockRate: number; readonly syncMs: readonly [low: number, high: number] }[];
   /** The indexes of the machines whose disks may be destroyed or corrupted. They are always a minority. */
@@ -35,6 +36,7 @@ export interface Plan {
   readonly sizes: StorageSizes;
   /** Models CPU contention: the probability that a process finds, on reading its clock, that it was preempted. */
   readonly preemption: number;
+  /** The latency, loss, duplication and reordering of the messages between members. They do not apply to the sockets of `grpc`. */
   readonly weather: NetworkConditions;
   readonly durationMs: number;
   readonly faults: readonly Fault[];
@@ -59,6 +61,7 @@ export interface Plan {
 }
 
 const CRASH_MODES: readonly CrashMode[] = ['lost', 'kept', 'torn', 'reordered'];
+/** The independent faults that destroy no synced data and leave the membership alone. */
 const RECOVERABLE: readonly FaultKind[] = [
   'crash',
   'kill',
@@ -102,6 +105,7 @@ export function drawPlan(
   operatorErrors: readonly OperatorErrorKind[] = OPERATOR_ERROR_KINDS,
   features: readonly FeatureName[] = drawFeatures(seed),
 ): Plan {
+  // Each fraction of 2 ** 32 is the offset of one random stream.
   const durationMs = seededRandom(seed + 0.625 * 2 ** 32).chance(0.02) ? LONG_RUN_FACTOR * baseDurationMs : baseDurationMs;
   const basePlan = withLeaseReads(seededRandom(seed + 0.125 * 2 ** 32), drawWithFaultScenarios(seed, durationMs));
   const grayPlan = withGrayFailures(seededRandom(seed + 0.4375 * 2 ** 32), basePlan);
@@ -113,6 +117,7 @@ export function drawPlan(
   const yields = yieldsRandom.chance(api ? 0.6 : 0.2) ? drawYields(yieldsRandom) : undefined;
   const roles = rolesRandom.chance(0.2) ? rolesRandom.uint32() : undefined;
   const valuesRandom = seededRandom(seed + 0.3125 * 2 ** 32);
+  // Beside the full API workload, only two key-value clients remain, or one if there are applications.
   const scripts = plan.scripts
     .slice(0, api && (api.programs.length > 0 ? 1 : 2))
     .map((script) => (features.includes('large-values') ? withLargeValues(valuesRandom, script) : script));
@@ -124,7 +129,9 @@ function withGrayFailures(random: Random, plan: Plan): Plan {
   if (!random.chance(0.2)) return plan;
   const faults = [...plan.faults];
   for (let atMs = 6000 * random.float(); atMs < plan.durationMs; atMs += 4000 + 8000 * random.float()) {
-    const [forMs, stopMs, isHung] = [random.between(1000, 8000), pick(random, [90, 190, 490]), random.chance(0.5)];
+    const forMs = random.between(1000, 8000);
+    const stopMs = pick(random, [90, 190, 490]);
+    const isHung = random.chance(0.5);
     const machines = shuffled(random, range(plan.members));
     for (const machine of pick(random, [[LEADER], machines.slice(0, 1), machines.slice(0, 2), machines]))
       faults.push(isHung ? { kind: 'hang-disk', atMs, machine, forMs } : { kind: 'starve', atMs, machine, stopMs, forMs });
@@ -209,6 +216,7 @@ function shortenTimeouts(random: Random, script: Script): Script {
   return script.map((line) => ({ ...line, timeoutMs: random.between(30, 200), stays: true }));
 }
 
+/** Draws the cluster, the network, the independent faults and the key-value clients. The other parts are added to this plan. */
 function drawBase(seed: number, durationMs: number): Plan {
   const random = seededRandom(seed);
   const members = pick(random, [1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7]);

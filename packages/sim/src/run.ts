@@ -101,6 +101,7 @@ export async function runPlan(plan: Plan, { keepsLines = false, keepsStacks = fa
     recorder?.capture();
     await setUp(world, features);
 
+    // The safety phase.
     startMs = world.time.monotonicMs();
     world.yields.start();
     nemesis.schedule(plan.faults);
@@ -108,6 +109,7 @@ export async function runPlan(plan: Plan, { keepsLines = false, keepsStacks = fa
     for (const { run } of features) if (run) world.spawn(run);
     await world.sleep(plan.durationMs);
 
+    // The liveness phase. `core` has the members that it has healed.
     const onRecovered = async (): Promise<void> => {
       for (const { recover } of features) await recover?.();
     };
@@ -115,6 +117,7 @@ export async function runPlan(plan: Plan, { keepsLines = false, keepsStacks = fa
     for (const { finish } of features) await finish?.();
     await workload.finish(core);
 
+    // Checking and settling.
     undecided = await checkHistory(observations, { world, plan, core, stableSinceMs: startMs + plan.durationMs + ELECTION_MS });
     workload.closeStreams();
     for (const { check } of features) await check?.(core);
@@ -149,6 +152,7 @@ export async function runPlan(plan: Plan, { keepsLines = false, keepsStacks = fa
   };
 }
 
+/** Lets each feature of the plan configure the machines, and returns the features' hooks. */
 function switchOn(context: Omit<FeatureContext, 'random'>): FeatureHooks[] {
   const { seed, features } = context.plan;
   // A feature keeps its random stream when shrinking removes another one.

@@ -1,5 +1,6 @@
-// The client that makes an honest burst, and what it needs from its host, which is the simulator or the `honest`
-// benchmark. It never retries, and it records every failure and the longest time that anything made no progress.
+// An honest burst is the heaviest use that a well-behaved program makes of some methods, and a healthy cluster must serve all of
+// it. This file has the client that makes such a burst, and what it needs from its host, which is the simulator or the `honest`
+// benchmark. The client never retries. It records every failure, and the longest time that anything made no progress.
 import { utf8 } from '@distrokv/base';
 import { type CallOptions, type Channel, type ClientStream, GrpcError } from '@distrokv/grpc';
 import { type Method, etcdserverpb as pb } from '@distrokv/proto';
@@ -45,9 +46,9 @@ export interface Login {
 /** What a well-behaved program does with one or more methods when it is busiest. */
 export interface Burst {
   readonly name: string;
-  /** It gives the benchmark's sizes. */
+  /** Describes the burst. Its numbers are those of the benchmark, and the simulator uses a smaller `BurstSize`. */
   readonly label: string;
-  /** Those that may make it. The default is all. */
+  /** The identities that may make this burst. The default is all. */
   readonly identities?: readonly Identity[];
   /** Prepares data, and returns the part that is measured. */
   prepare(client: HonestClient): Promise<() => Promise<unknown>> | (() => Promise<unknown>);
@@ -75,6 +76,7 @@ export interface Reader<Request, Response> extends Pick<ClientStream<Request, Re
   next(): Promise<Response | undefined>;
 }
 
+/** Makes the calls of one burst with the credentials of `login`. It can run only once, because `run` closes its connections. */
 export class HonestClient {
   readonly host: BurstHost;
   readonly login: Login;
@@ -114,7 +116,7 @@ export class HonestClient {
     return utf8(`${this.name}/${suffix}`);
   }
 
-  /** Returns the range of a folder. */
+  /** Returns the range of all keys under `folder/`. The range ends at `folder0`, because `0` is the character after `/`. */
   keys(folder: string | number = 'data'): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
     return { key: this.key(`${folder}/`), rangeEnd: this.key(`${folder}0`) };
   }

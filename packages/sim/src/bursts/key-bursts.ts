@@ -1,4 +1,7 @@
 // The honest bursts of the methods that read and write keys.
+//
+// A burst is what a well-behaved client does when it is busiest (honest-client.ts). `prepare` writes the data and returns the
+// part that is measured. The counts follow from `client.size`, and each label gives them for the benchmark's size.
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { browse, keyspb, kvservice, type mvccpb, etcdserverpb as pb, usage } from '@distrokv/proto';
 import { putOp } from '../loads/careless.ts';
@@ -46,7 +49,8 @@ export const largeValues: Burst = {
   name: 'large-values',
   label: '20 puts of 1 MB, and then 100 gets of them',
   prepare(client) {
-    const [value, count] = [client.host.randomBytes(1_000_000), Math.ceil(client.size.calls / 50)];
+    const value = client.host.randomBytes(1_000_000);
+    const count = Math.ceil(client.size.calls / 50);
     return async () => {
       await client.atOnce(count, (i) => client.call(put, { key: client.key(i), value }, i));
       await client.atOnce(5 * count, async (i) =>
@@ -60,7 +64,8 @@ export const previousValues: Burst = {
   name: 'previous-values',
   label: '140 transactions, puts and deletes that each return a value of 1 MB',
   async prepare(client) {
-    const [value, count] = [client.host.randomBytes(1_000_000), Math.ceil(client.size.calls / 50)];
+    const value = client.host.randomBytes(1_000_000);
+    const count = Math.ceil(client.size.calls / 50);
     for (let i = 0; i < 2 * count; i++) await client.call(put, { key: client.key(i), value }, 0, client.login.root);
     const expectValue = (pair: mvccpb.KeyValue | undefined): void => expectCount(pair?.value.length ?? 0, value.length, 'bytes');
     const writeAndRead = async (i: number): Promise<void> => {

@@ -1,4 +1,7 @@
 // The honest bursts of monitoring, logins and an operator's scripts.
+//
+// A burst is what a well-behaved client does when it is busiest (honest-client.ts). `prepare` writes the data and returns the
+// part that is measured. The counts follow from `client.size`, and each label gives them for the benchmark's size.
 import { GrpcError } from '@distrokv/grpc';
 import { authpb, health, keyspb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
 import { type Burst, type Identity, expectCount } from './honest-client.ts';
@@ -51,7 +54,8 @@ export const accounts: Burst = {
   prepare: (client) => async () => {
     const { methods } = Auth;
     const { name } = client;
-    const [keys, role] = [client.keys(), name];
+    const keys = client.keys();
+    const role = name;
     await client.call(methods.userAdd, { name, password: 'first' });
     await client.call(methods.userChangePassword, { name, password: 'second' });
     await client.call(methods.roleAdd, { name });
@@ -116,6 +120,7 @@ export const maintenance: Burst = {
       using chunks = client.stream(snapshot, {});
       while ((await chunks.next()) !== undefined);
       const { leader, version } = await client.call(status, {});
+      // The target is the current leader, and the downgrade is only validated, so neither call changes the cluster.
       await client.call(moveLeader, { targetID: leader });
       const [major, minor = 0] = version.split('.').map(Number);
       await client.call(downgrade, { action: pb.DowngradeAction.VALIDATE, version: `${major}.${minor - 1}` });

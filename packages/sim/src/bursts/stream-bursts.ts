@@ -1,4 +1,7 @@
 // The honest bursts of watches, streamed lists, leases, locks and elections.
+//
+// A burst is what a well-behaved client does when it is busiest (honest-client.ts). `prepare` writes the data and returns the
+// part that is measured. The counts follow from `client.size`, and each label gives them for the benchmark's size.
 import type { Channel } from '@distrokv/grpc';
 import { etcdserverpb as pb, v3electionpb, v3lockpb } from '@distrokv/proto';
 import { type Burst, type HonestClient, type Reader, expectCount } from './honest-client.ts';
@@ -19,6 +22,7 @@ async function watch(client: HonestClient, fields: Partial<pb.WatchCreateRequest
   return stream;
 }
 
+/** Reads `count` events, with a `pause` after each response, and then closes the watch. */
 async function expectEvents(stream: Watch, count: number, pause?: () => Promise<void>): Promise<void> {
   using _ = stream;
   let received = 0;
@@ -34,7 +38,8 @@ export const fleetRestart: Burst = {
   name: 'fleet-restart',
   label: '100 clients connect, list 2,000 keys in pages, and watch them',
   async prepare(client) {
-    const [clients, keys] = [client.size.calls / 10, client.size.keys / 5];
+    const clients = client.size.calls / 10;
+    const keys = client.size.keys / 5;
     const revision = await client.fill(keys);
     return () =>
       client.atOnce(clients, async (i) => {
@@ -42,11 +47,13 @@ export const fleetRestart: Burst = {
         let listed = 0;
         for (let { key } = client.keys(), hasMore = true; hasMore;) {
           const { kvs, more } = await client.call(range, { ...client.keys(), key, revision, limit: PAGE_KEYS }, channel);
+          // The next page starts at the last key followed by a zero byte, which is the smallest key after it.
           [key, hasMore] = [Uint8Array.of(...(kvs.at(-1)?.key ?? []), 0), more];
           listed += kvs.length;
         }
         expectCount(listed, keys, 'keys');
         const stream = await watch(client, { startRevision: revision + 1 }, channel);
+        // Each client writes one key, so each watch must receive one event for every client.
         await client.call(put, { key: client.key(`data/client-${i}`) }, channel);
         await expectEvents(stream, clients);
       });

@@ -9,9 +9,11 @@ import { resultOf, callOf, describeResult } from '../workload/operations.ts';
 export interface ApiOperation {
   readonly call: Call;
   readonly startMs: number;
+  /** The positions of the start and the end in the total order of client events, which breaks ties between equal times. */
   readonly startOrder: number;
   readonly endMs: number;
   readonly endOrder: number;
+  /** A `refused` call has definitely not taken effect, and an `unknown` one may have. */
   readonly outcome: 'answered' | 'refused' | 'unknown';
   /** The revision in the response header. Undefined if the operation failed or got no reply. */
   readonly revision: number | undefined;
@@ -20,6 +22,7 @@ export interface ApiOperation {
   readonly replyText: string;
   /** The response to a LeaseTimeToLive call, which the lease checker verifies. */
   readonly timeToLive: pb.LeaseTimeToLiveResponse | undefined;
+  /** Returns whether the client received the same reply as the model's `reply`. */
   matches(reply: Reply): boolean;
 }
 
@@ -59,8 +62,8 @@ export function fromHistory({ operation, startMs, startOrder, endMs, endOrder, o
 const NO_REPLY = { revision: undefined, error: undefined, replyText: 'nothing', timeToLive: undefined, matches: (): boolean => false };
 
 /**
- * Removes the time-dependent parts of a reply: the remaining TTL, and the order of a lease list, which the server sorts
- * by expiry.
+ * Removes the time-dependent parts of a reply: the remaining TTL of a lease or a key, and the order of a lease list, which the
+ * server sorts by expiry. A lease's TTL stays negative if it was, and a key's remaining time stays positive if it was.
  */
 function normalize(reply: Reply): Reply {
   if (reply.kind === 'error') return reply;

@@ -25,6 +25,11 @@ interface PositionRange {
 /** The server rounds shorter TTLs up to this many seconds. */
 const MIN_TTL = 2;
 
+/**
+ * Collects, for each operation, the log positions at which it can have taken effect. Position p is the state after the p-th
+ * committed command. The caller replays the log and calls `checkStep` and `checkExpiry` on the way. `finish` then requires a
+ * position for every answered operation, and a choice of positions that respects real time.
+ */
 export class ApiOrderChecker {
   readonly #operations: readonly ApiOperation[];
   readonly #positions = new Map<ApiOperation, PositionRange[]>();
@@ -59,19 +64,20 @@ export class ApiOrderChecker {
   checkStep(replay: Replay, step: ReplayStep | undefined): void {
     if (step?.call && step.reply) this.#matchWrite(step, step.call, step.reply);
     const position = replay.revisions.length - 1;
-    const isNew = position === 0 || replay.revisions[position] !== replay.revisions[position - 1];
+    const isNewRevision = position === 0 || replay.revisions[position] !== replay.revisions[position - 1];
     for (const read of this.#reads.get(replay.model.revision) ?? []) {
       if (this.#written.has(read)) continue;
       const ranges = this.#positions.get(read);
       // A key read depends only on the revision and on compaction, so the previous result still holds. Leases and
       // quotas can change without a new revision.
-      if (!isNew && !readsUnversioned(read.call) && replay.compactions[position] === replay.compactions[position - 1]) {
+      if (!isNewRevision && !readsUnversioned(read.call) && replay.compactions[position] === replay.compactions[position - 1]) {
         const last = ranges?.at(-1);
         if (last?.to === position - 1) ranges?.splice(-1, 1, { ...last, to: position });
         continue;
       }
       if (matchesModel(read, replay.model)) append(this.#positions, read, { from: position, to: position });
-      else if (isNew && !isWrite(read.call) && !readsUnversioned(read.call)) this.#reportMismatch(read, replay.model.apply(read.call));
+      else if (isNewRevision && !isWrite(read.call) && !readsUnversioned(read.call))
+        this.#reportMismatch(read, replay.model.apply(read.call));
     }
   }
 
@@ -103,11 +109,14 @@ export class ApiOrderChecker {
   }
 
   #matchWrite({ position, committed }: ReplayStep, call: Call, reply: Reply): void {
-    // The client saw a definite failure or an indeterminate outcome.
+    // A command that was rejected for one of these reasons has changed nothing, and the history has no reply to compare. Its
+    // client saw a definite failure or an indeterminate outcome.
     if (reply.kind === 'error' && (reply.why === NO_SPACE || reply.why === OLD_AUTH_REVISION)) return;
     // The leader counts the keys of a new quota by itself.
     if (call.kind === 'quota' && call.request.change === undefined) return;
     const key = keyOf(call);
+    // The request must have been sent before the command was seen to be committed. Among equal requests, prefer the earliest one
+    // that got this reply, and otherwise take one whose outcome is unknown.
     const candidates = (this.#writes.get(key) ?? []).filter(({ startOrder }) => startOrder <= committed.seenOrder);
     const [acknowledged] = candidates
       .filter((operation) => operation.outcome === 'answered' && operation.matches(reply))
@@ -172,6 +181,8 @@ export class ApiOrderChecker {
         ...(operation.outcome === 'answered' ? [{ order: operation.endOrder, isStart: false, operation }] : []),
       ])
       .sort((a, b) => a.order - b.order);
+    // Give each operation its earliest position that is not before that of any operation that had ended when it started. The
+    // earliest choice leaves the most room for the later operations.
     const chosen = new Map<ApiOperation, number>();
     let latestPosition = 0;
     let latestOperation: ApiOperation | undefined;

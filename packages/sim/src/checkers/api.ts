@@ -43,6 +43,7 @@ export function checkApi(observations: ApiObservations): Evidence {
   const { history, api, watches, coordination, committed, isHealed, store } = observations;
   if (committed.last !== store.appliedIndex)
     throw new Error(`only ${committed.last} of ${store.appliedIndex} committed log entries were observed`);
+  // Replay the log on the model. The order checker follows each step, and the loop collects what the other checkers need.
   const operations = [...history.operations.map(fromHistory), ...api.calls.map(fromApiHistory)];
   const order = new ApiOrderChecker(operations);
   const replay = new Replay(order.checkExpiry.bind(order));
@@ -60,6 +61,8 @@ export function checkApi(observations: ApiObservations): Evidence {
   }
   const calls = order.finish(replay);
   checkFinalState(replay, store);
+  // Check that nothing has expired too early or too late. A TTL counts from when its request was sent, so `starts` has that time
+  // for the log position of each grant, renewal and write that may set a TTL.
   const starts = new Map(
     operations
       .filter(({ call }) => renewedBy(call) !== undefined || call.kind === 'write')
@@ -72,11 +75,13 @@ export function checkApi(observations: ApiObservations): Evidence {
     ends: replay.ends,
     renewals: renewals.map((renewal): Renewal => ({ ...renewal, startMs: starts.get(renewal.position) })),
   });
+  // The remaining checkers compare what the clients saw with the model's events of each revision.
   const { model } = replay;
   const seenOrders = committed.commands.map(({ seenOrder }) => seenOrder);
   checkMutualExclusion(
     api.claims,
     tenuresByName(model.history, model.revision),
+    // Finds the command that created the revision. Positions count from 1, and `seenOrders` from 0.
     (revision) => seenOrders[replay.revisions.indexOf(revision) - 1] ?? -1,
   );
   checkCoordination(coordination, model.history, model.revision);

@@ -3,7 +3,10 @@
 // - A guarded write takes effect only while its writer holds the lock, slot or job.
 // - A lock, slot or job is granted only to an application whose own key held it.
 // - The queue keeps the guarantees that `queue.ts` lists.
-import type { mvccpb } from '@distrokv/proto';
+//
+// A guarded write is one that an application makes with the option `holding`. Its value is "PREFIX FENCE": the key or prefix of
+// what the writer held, and its fencing token, which is the create revision of its key. `grantId` gives a grant the same form.
+import { mvccpb } from '@distrokv/proto';
 import { textOf } from '../api/calls.ts';
 import { GUARDED, type CoordinationLog, LOCK, grantId } from '../api/coordination-log.ts';
 import { Violation } from '../violation.ts';
@@ -12,6 +15,7 @@ import { QueueChecker } from './queue.ts';
 
 type Events = readonly mvccpb.Event[];
 
+/** Walks through the revisions in order, and compares them with what the applications have reported in `log`. */
 export function checkCoordination(log: CoordinationLog, events: ReadonlyMap<number, Events>, lastRevision: number): void {
   checkExactlyOnce(log, events.values());
   /** The create revision of each existing key. */
@@ -19,7 +23,10 @@ export function checkCoordination(log: CoordinationLog, events: ReadonlyMap<numb
   const queue = new QueueChecker(log);
   const holders = new Holders();
   for (let revision = 1; revision <= lastRevision; revision++) {
-    const changes = (events.get(revision) ?? []).flatMap(({ type, kv }) => (kv ? [{ isPut: type === 0, kv, key: textOf(kv.key) }] : []));
+    const changes = (events.get(revision) ?? []).flatMap(({ type, kv }) =>
+      kv ? [{ isPut: type === mvccpb.EventType.PUT, kv, key: textOf(kv.key) }] : [],
+    );
+    // A guarded write is judged by the keys that existed before its revision.
     for (const { isPut, kv, key } of changes) if (isPut && key.startsWith(GUARDED)) checkGuardedWrite(live, textOf(kv.value), revision);
     queue.apply(changes, revision);
     for (const { isPut, kv, key } of changes) {

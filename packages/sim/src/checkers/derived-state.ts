@@ -23,9 +23,12 @@ interface LiveKey extends Metadata {
   readonly key: Uint8Array;
 }
 
+/** The name of an index, the facts that it holds, and the facts that the keys give. */
 type Comparison = readonly [index: string, actual: readonly string[], rebuilt: readonly string[]];
 
-// The first byte of a key in the `expiries` keyspace.
+// The first byte of a key in the `expiries` keyspace tells the kind of its record: the one record with the totals, the deadline
+// of a user key, or an entry of the index by time. Such an entry is a deadline followed by the user key, and a deadline begins
+// with its clock, which is the running clock or the wall clock.
 const EXPIRY_STATE = 0;
 const BY_KEY = 1;
 const RUNNING_CLOCK = 2;
@@ -107,7 +110,11 @@ function* quotaUsage({ internals, quotas }: Store, keys: readonly LiveKey[]): It
   yield ['quota usage on disk', stored.map((quota) => describe(quota.toMessage())), rebuilt];
 }
 
-/** Summaries and gaps are moved to the current revision, as for a read. A read ignores those that are too old for that. */
+/**
+ * Checks the caches that speed up range reads. Summaries and segments hold the number of keys in a range, and a gap is a range
+ * without live keys. A summary or a gap describes an earlier revision, so it is first moved to the current one with `turnover`,
+ * the log of recent creations and deletions. If that log no longer reaches back far enough, the check skips it, as a read does.
+ */
 function* rangeCaches({ internals: { turnover }, reads, state }: Store, keys: readonly LiveKey[]): Iterable<Comparison> {
   const { summaries, segments, gaps } = reads.caches;
   const counts = (index: string, range: Range, count: number): Comparison => [
@@ -121,6 +128,7 @@ function* rangeCaches({ internals: { turnover }, reads, state }: Store, keys: re
   }
   for (const segment of segments.all()) yield counts('segment counts', segment, segment.count);
   for (const { low, high, at } of gaps.all()) {
+    // A gap excludes `low` itself. The only keys in it must be those that were added after its revision.
     const range = { from: Uint8Array.of(...low, 0), to: high, single: false };
     const added = finish(turnover.addedKeys(range, at, state.revision));
     if (added !== undefined) yield [`gaps for ${showRange(range)}`, added.map(show), within(keys, range).map(({ key }) => show(key))];
@@ -168,9 +176,11 @@ function scan(keyspace: Keyspace): Entry[] {
   }
 }
 
+/** Decodes a record of the `kv` keyspace: a byte of flags, two varints, a lease ID if the flags say so, and the value. */
 function decodeKey({ key, value, version: modRevision }: Entry): LiveKey {
   const reader = new VarintReader(value, 1);
-  const [createRevision, version] = [reader.varint(), reader.varint()];
+  const createRevision = reader.varint();
+  const version = reader.varint();
   const lease = value[0] === 0 ? 0n : viewOf(reader.take(LEASE_ID_BYTES)).getBigInt64(0, true);
   return { key, createRevision, modRevision, version, lease, valueBytes: value.length - reader.at };
 }

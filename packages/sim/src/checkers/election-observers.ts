@@ -1,7 +1,7 @@
 // Checks the Observe streams of elections. An observer must receive the leaders' values in order and exactly once, and
 // may skip only values that were compacted. At the end of the run, an open stream must have delivered the last leader's
 // value.
-import type { mvccpb } from '@distrokv/proto';
+import { mvccpb } from '@distrokv/proto';
 import type { ObserveRecord } from '../api/api-history.ts';
 import { canonicalJson, textOf } from '../api/calls.ts';
 import { Violation } from '../violation.ts';
@@ -31,6 +31,7 @@ export function checkObservers(observers: readonly ObserveRecord[], history: Sto
     const fail = (detail: string): never => {
       throw new Violation('line', `${observer.client} observing ${observer.name} on n${observer.machine + 1}: ${detail}`);
     };
+    // The index in `states` of the previous response.
     let last: number | undefined;
     for (const { kv, header } of observer.responses) {
       if (!kv) return fail('received a response without a leader');
@@ -53,6 +54,7 @@ export function checkObservers(observers: readonly ObserveRecord[], history: Sto
     const lastLeader = states.findLastIndex(({ kv }) => kv !== undefined);
     // A leader that has resigned can be found only in the history.
     const isInHistory = (states[lastLeader]?.revision ?? 0) >= lastCompaction;
+    // The last leader is due if it still leads, or if the observer had already received a response and can follow the history.
     if (lastLeader > (last ?? -1) && ((last !== undefined && isInHistory) || lastLeader === states.length - 1))
       fail(`never received the last leader, from revision ${states[lastLeader]?.revision}`);
   }
@@ -69,7 +71,7 @@ function leaderStatesOf(prefix: string, { events, revision: last }: StoreHistory
     for (const { type, kv } of events.get(revision) ?? []) {
       const key = kv ? textOf(kv.key) : '';
       if (!kv || !key.startsWith(prefix)) continue;
-      if (type === 1) candidates.delete(key);
+      if (type === mvccpb.EventType.DELETE) candidates.delete(key);
       else candidates.set(key, kv);
     }
     const [first] = [...candidates.values()].sort((a, b) => a.createRevision - b.createRevision);

@@ -23,6 +23,7 @@ export type Observations = Pick<ApiObservations, 'history' | 'api' | 'watches' |
 export interface HistoryOptions {
   readonly world: World;
   readonly plan: Plan;
+  /** The members that the liveness phase has healed. The first of them supplies the final state. */
   readonly core: readonly Machine[];
   /** The time since which the cluster has had a stable leader. */
   readonly stableSinceMs: number;
@@ -51,7 +52,8 @@ export async function checkHistory(observations: Observations, { world, plan, co
   });
   world.addEvidence({ ...judged, 'pairs of replicas': core.length - 1 });
   const { operations } = observations.history;
-  // This checker does not trust the log, but needs every write to be in its history and every revision to be readable.
+  // The revision order checker does not trust the log, but it needs every write to be in `history` and every revision to be
+  // readable. The full API clients and the tenants record their writes elsewhere, and a compaction discards revisions.
   if (!plan.api && !plan.features.includes('tenants') && store.state.compactRevision <= 0) {
     await checkRevisionOrder(operations, store.state.revision, (revision) => keysAt(world, machine, revision));
     world.addEvidence({ 'operations in revision order': operations.filter(({ outcome }) => outcome?.kind === 'answered').length });

@@ -18,6 +18,10 @@ import type { KeyChange } from './queue.ts';
 export const GROUPED_QUEUE = 'grouped/jobs';
 /** The prefix of guarded writes. Each value is the ID of the job that made it. */
 export const GROUPED_WRITES = 'grouped/writes/';
+/**
+ * Matches the key of an unfinished job of a group, `todo/g/<due>/<turn>/<group>/<id>`, and captures the group and the ID. `<due>`
+ * is a time of 15 digits. The job also has the key `busy/<id>` while a worker has claimed it (packages/kv/FORMAT.md).
+ */
 const GROUPED_KEY = new RegExp(`^${GROUPED_QUEUE}/todo/g/\\d{15}/[0-9a-z]+/([^/]+)/(.+)$`, 's');
 
 /** A send that was acknowledged. Its value is unique. */
@@ -36,6 +40,10 @@ export interface GroupedRun {
   readonly isStopping: boolean;
 }
 
+/**
+ * Keeps the line of each group's unfinished jobs as `apply` reports the revisions. The scenario fills `done`, `cancelled` and
+ * `groupOfValue` with what its workers and clients do. Every method throws a Violation if its check fails.
+ */
 export class GroupChecker {
   /** The values of the jobs whose handlers have returned. */
   readonly done: Set<string> = new Set();
@@ -54,13 +62,14 @@ export class GroupChecker {
 
   /** Checks the changes of one revision. Call it in revision order. */
   apply(changes: readonly KeyChange[], revision: number): void {
-    const has = (folder: string, id: string): boolean =>
+    const isPutIn = (folder: string, id: string): boolean =>
       changes.some(({ isPut, key }) => isPut && key === `${GROUPED_QUEUE}/${folder}/${id}`);
     const todos = changes.flatMap(({ key, isPut, kv }) => {
       const [, group = '', id] = GROUPED_KEY.exec(key) ?? [];
       return id === undefined ? [] : [{ id, group: decodeURIComponent(group), isPut, value: textOf(kv.value) }];
     });
-    // A claim may share a revision with the end of another job, but only if it did not need that end.
+    // Claims and guarded writes are checked before the lines change. A claim may therefore share a revision with the end of
+    // another job only if it did not depend on that end.
     for (const { isPut, key, kv } of changes) {
       if (isPut && key.startsWith(GROUPED_WRITES)) this.#checkFirst(textOf(kv.value), `wrote at revision ${revision}`);
       if (!key.startsWith(`${GROUPED_QUEUE}/busy/`)) continue;
@@ -69,9 +78,10 @@ export class GroupChecker {
       else if (kv.version === 1) this.#claim(id, revision);
     }
     for (const { id, group, isPut, value } of todos) {
+      // A job whose key is deleted and put in one revision has only been requeued, and keeps its place.
       if (todos.some((other) => other.id === id && other.group === group && other.isPut !== isPut)) continue;
       if (isPut) this.#join(id, group, value);
-      else this.#leave(id, has('dead', id), revision);
+      else this.#leave(id, isPutIn('dead', id), revision);
     }
     for (const { isPut, key, kv } of changes)
       if (isPut && key.startsWith(`${GROUPED_QUEUE}/todo/`) && !GROUPED_KEY.test(key) && this.#sent.has(textOf(kv.value)))
@@ -168,7 +178,7 @@ export function checkGroupPage(
     if (id === undefined || decodeURIComponent(name) !== group || valueIn('busy', id) !== undefined) return [];
     return [{ id, dueMs: Number(/\d{15}/.exec(key)?.[0]) }];
   });
-  // Any other job may have become due since the page was read.
+  // The page must have the jobs that were due when it was requested. It may have further ones, which have become due since.
   const required = jobs.filter(({ dueMs }) => dueMs <= askedMs).map(({ id }) => id);
   const expected = jobs.slice(0, Math.max(required.length, listed.length)).map(({ id }) => id);
   if (JSON.stringify(listed) !== JSON.stringify(expected))

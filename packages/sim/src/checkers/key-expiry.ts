@@ -3,7 +3,8 @@
 // - Safety: a key does not expire until its TTL has passed since the start of the call that last set it.
 // - Liveness: in a stable cluster, a key expires within a bounded time after its TTL.
 //
-// Only the running clock is checked, because faults make the members' wall clocks jump.
+// A deadline is either on the wall clock or on the cluster's running clock, which advances through ticks in the log. Only the
+// second kind is checked, because faults make the members' wall clocks jump.
 import type { KeyDeadlines } from '../api/key-deadlines.ts';
 import { Violation } from '../violation.ts';
 import type { LeaseTimes } from './leases.ts';
@@ -11,7 +12,11 @@ import type { LeaseTimes } from './leases.ts';
 /** The second that a key may be late, and an allowance for one leader change. */
 const SLACK_MS = 1000 + 4000;
 
-/** `startMs` returns when the client sent the command at a position, if that is known. */
+/**
+ * `ends` are the keys that have expired, and `live` those that still have a deadline. Their `setAt` and `endedAt` are log
+ * positions. `startMs` returns when the client sent the command at a position, if that is known, and `seenMs` when it was
+ * committed. The members' clocks drift, so each bound uses the rate of the fastest or the slowest one.
+ */
 export function checkKeyExpiry(
   { ends, live }: Pick<KeyDeadlines, 'ends' | 'live'>,
   startMs: (position: number) => number | undefined,

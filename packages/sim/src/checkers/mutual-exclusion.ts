@@ -4,7 +4,7 @@
 // revision is at least the one in the response, and was committed before the response arrived. Two keys cannot be first
 // at the same revision, so this is the strongest exclusion that a store can provide. A holder can still learn late that
 // its lease has expired; the create revision serves as a fencing token against what it does then.
-import type { mvccpb } from '@distrokv/proto';
+import { mvccpb } from '@distrokv/proto';
 import type { OwnershipClaim } from '../api/api-history.ts';
 import { textOf } from '../api/calls.ts';
 import { LOCK_NAMES } from '../api/lock-election-calls.ts';
@@ -26,6 +26,7 @@ export function tenuresByName(
 }
 
 function tenuresOf(prefix: string, events: ReadonlyMap<number, readonly mvccpb.Event[]>, lastRevision: number): Tenure[] {
+  // The create revision of each waiter's key. The waiter with the lowest one is the head of the queue.
   const waiters = new Map<string, number>();
   const tenures: Tenure[] = [];
   let first: string | undefined;
@@ -34,7 +35,7 @@ function tenuresOf(prefix: string, events: ReadonlyMap<number, readonly mvccpb.E
       const key = kv ? textOf(kv.key) : '';
       if (!kv || !key.startsWith(prefix)) continue;
       // A key that is re-created, even within one revision, moves to the back of the queue.
-      if (type === 1) waiters.delete(key);
+      if (type === mvccpb.EventType.DELETE) waiters.delete(key);
       else if (waiters.get(key) !== kv.createRevision) {
         waiters.delete(key);
         waiters.set(key, kv.createRevision);

@@ -8,7 +8,9 @@
 // - A run that was interrupted beside other jobs does not use up an attempt.
 // - A stored result is the one that the job's owner returned.
 //
-// It parses the stored keys itself, so it also holds the queue to its documented format.
+// It parses the stored keys itself, so it also holds the queue to its documented format (packages/kv/FORMAT.md). A job has
+// keys in several folders: `todo` while it is unfinished, `busy` while a worker has claimed it, `tries` from its first claim,
+// `error` after a failed attempt, `dead` and `reason` once it has failed for good, and `result` when it is done.
 import type { mvccpb } from '@distrokv/proto';
 import { textOf } from '../api/calls.ts';
 import { ATTEMPTS, type CoordinationLog, PERMANENT_FAILURE, QUEUE, SCHEDULE, grantId } from '../api/coordination-log.ts';
@@ -26,15 +28,18 @@ interface JobChange extends KeyChange {
   readonly id: string;
 }
 
+/** The value of a `tries` key: the number of the latest attempt, and whether the job ran without other jobs. */
 interface Tries {
   readonly attempt: number;
   readonly alone: boolean;
 }
 
+/** Follows the queue's keys through the revisions, and compares them with what the applications have reported in `log`. */
 export class QueueChecker {
   readonly #log: CoordinationLog;
   /** The existing keys by "folder id", as of the end of the previous revision. */
   readonly #live = new Map<string, mvccpb.KeyValue>();
+  /** The IDs of all jobs that have ever had a `todo` key. */
   readonly #seen = new Set<string>();
   #isPaused = false;
 
@@ -67,18 +72,21 @@ export class QueueChecker {
       if (!this.#seen.has(id)) throw new Violation('held', `job ${id} was acknowledged but never appeared in the store`);
   }
 
-  /** `ofJob` finds another change of the same job in this revision. */
+  /** Returns what is wrong with a put, if anything. `ofJob` finds another change of the same job in this revision. */
   #checkPut({ folder, id, kv }: JobChange, ofJob: (folder: string, isPut: boolean) => JobChange | undefined): string | undefined {
     const before = (name: string): mvccpb.KeyValue | undefined => this.#live.get(`${name} ${id}`);
     switch (folder) {
       case 'todo':
+        // The job was only requeued, or retried after its death.
         if (ofJob('todo', false) || ofJob('dead', false)) return undefined;
         if (before('todo') || before('dead')) return 'was enqueued while a job with its ID existed';
         return id.startsWith(`${SCHEDULE}@`) && this.#seen.has(id) ? 'was sent twice by its schedule' : undefined;
       case 'busy':
         return kv.version === 1 && this.#isPaused ? 'was claimed in a paused queue' : undefined;
       case 'tries': {
-        const [previous, todo] = [before('tries'), before('todo')];
+        // A second claim without a requeue in between means that the previous run was interrupted.
+        const previous = before('tries');
+        const todo = before('todo');
         if (previous === undefined || todo === undefined || previous.modRevision < todo.modRevision) return undefined;
         const { attempt, alone } = parse<Tries>(previous);
         return !alone && parse<Tries>(kv).attempt > attempt ? 'lost an attempt to a crash beside other jobs' : undefined;

@@ -21,11 +21,13 @@ export interface RegisterOperation {
   readonly writes: string | undefined;
 }
 
+/** `step` returns the next value of the register, or undefined if the operation's result is impossible with the value `state`. */
 export const registerModel: SequentialModel<string, RegisterOperation> = {
   initial: ABSENT,
   step(state, { observed, observedAny, guard, failed, writes }) {
     if (observed !== undefined && observed !== state) return undefined;
     if (observedAny && state === ABSENT) return undefined;
+    // A comparison must fail exactly if the register differs from the expected value.
     if (guard !== undefined && (guard === state) === failed) return undefined;
     return failed ? state : (writes ?? state);
   },
@@ -73,16 +75,19 @@ function keyOf({ operation }: HistoryEntry, isRegister: (key: string) => boolean
 }
 
 /**
- * Returns undefined for operations that do not constrain the history: reads without a response, serializable reads, and
- * definite failures.
+ * Converts a history entry to what it has observed and written. An indeterminate write gets no end, because it may take effect at
+ * any later time. Returns undefined for operations that do not constrain the history: reads without a response, serializable
+ * reads, and definite failures.
  */
 function timedOf({ operation, outcome, startOrder, endOrder }: HistoryEntry): TimedOperation<RegisterOperation> | undefined {
   if (outcome?.kind === 'refused') return undefined;
   const result = outcome?.kind === 'answered' ? outcome.answer : undefined;
-  const [start, end] = [startOrder, result ? endOrder : Infinity];
+  const start = startOrder;
+  const end = result ? endOrder : Infinity;
   const firstStep = result?.steps[0];
   const noop = { observed: undefined, observedAny: false, guard: undefined, failed: false, writes: undefined };
   const seen = firstStep?.kind === 'range' ? (firstStep.keys[0]?.value ?? ABSENT) : undefined;
+  // A transaction on a register is a compare-and-swap: a put if the guard holds, and otherwise a get.
   if (operation.kind === 'txn') {
     const [put] = operation.success;
     const guard = operation.guards[0]?.value ?? ABSENT;

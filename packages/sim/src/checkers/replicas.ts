@@ -4,6 +4,7 @@ import { utf8 } from '@distrokv/base';
 import type { Storage } from '@distrokv/server';
 import { Violation } from '../violation.ts';
 
+/** Throws a Violation unless all replicas have the same applied index and contents. Returns the hash of those contents. */
 export function checkReplicas(replicas: readonly { readonly name: string; readonly storage: Storage }[]): string {
   const [first, ...others] = replicas;
   if (!first) return '';
@@ -23,13 +24,18 @@ export function checkReplicas(replicas: readonly { readonly name: string; readon
   return expected;
 }
 
+const FNV_OFFSET_BASIS = 0x811c9dc5;
+const FNV_PRIME = 0x01000193;
+
+/** Combines the store's own hash of its keys with an FNV-1a hash of its changes, metadata, leases and deadlines. */
 function contentHash({ engine, store }: Storage): string {
-  let hash = 0x811c9dc5;
+  let hash = FNV_OFFSET_BASIS;
   const mix = (bytes: Uint8Array): void => {
-    for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193);
-    hash = Math.imul(hash ^ bytes.length, 0x01000193);
+    for (const byte of bytes) hash = Math.imul(hash ^ byte, FNV_PRIME);
+    hash = Math.imul(hash ^ bytes.length, FNV_PRIME);
   };
-  // Members defer large deletes at different points, so their history records may end at different changes.
+  // Members defer large deletes at different points, so their stored history records may differ. The hash therefore covers the
+  // changes that the history yields, and not its keyspace.
   for (const { revision, key } of store.keys.history.between(Math.max(1, store.state.compactRevision), store.state.revision)) {
     mix(utf8(`${revision}`));
     mix(key);

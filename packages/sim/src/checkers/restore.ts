@@ -60,7 +60,10 @@ export async function restore(parent: World, target: Target, point: RestorePoint
   }
 }
 
-/** The revision in the result does not count those that the cluster has skipped at its start. */
+/**
+ * Starts a restored cluster, reads its state and closes it. Such a cluster must skip some revisions at its start, so that it
+ * reuses none of the lost cluster's. The revision in the result does not count the skipped ones.
+ */
 export async function startAndRead(cluster: World): Promise<State> {
   const machine = cluster.machines[0] as Machine;
   machine.start();
@@ -80,6 +83,7 @@ export async function restoredState(parent: World, target: Target, point: Restor
 /** Returns whether the cluster had exactly these keys at this revision. */
 export async function isStateOf(cluster: World, { revision, keys }: State): Promise<boolean> {
   const leader = await untilLeader(cluster);
+  // The cluster never had a revision that it has skipped.
   if (leader.store.skipped.resumedAt(revision) > revision) return false;
   return revision <= (await stateOf(cluster, leader)).revision && (await stateOf(cluster, leader, revision)).keys === keys;
 }
@@ -102,6 +106,8 @@ export function checkRestorePoint(
   for (const { startMs, endMs, revision, role } of acknowledged) {
     const isIncluded = role === undefined ? revision <= state.revision : state.roles.includes(role);
     const description = role === undefined ? `the write of revision ${revision}` : `the role ${role}, added at revision ${revision}`;
+    // Adding a role creates no revision. The state must have a role that was added at an earlier revision, and lack one from a
+    // later revision. For a role that was added at the restored revision itself, both are correct.
     if (role !== undefined && revision !== state.revision && isIncluded !== revision < state.revision)
       fail(`${isIncluded ? 'with' : 'without'} ${description}`);
     if (timeMs === undefined) continue;

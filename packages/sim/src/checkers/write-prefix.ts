@@ -9,6 +9,10 @@ export interface Write {
   readonly revision: number;
 }
 
+/**
+ * The caller reports each write with `begin` and `acknowledge`, and each guarantee of durability with `promise`. After a restart,
+ * `recover` checks that the store has a prefix of those writes, and the model continues from that prefix.
+ */
 export class WritePrefix {
   /** The writes that the store is known to have applied, and the time at which each was acknowledged. */
   #applied: (Write & { readonly atMs: number })[] = [];
@@ -37,6 +41,7 @@ export class WritePrefix {
 
   /** Checks the keys after a start, which makes them durable. Returns the number of acknowledged writes that were lost. */
   recover(found: readonly Write[]): number {
+    // A write whose value is in the store was applied, even if it was never acknowledged.
     for (const write of found) if (this.#inDoubt.get(write.value) === write.key) this.acknowledge(write, 0);
     const end = Math.max(0, ...found.map(({ revision }) => revision));
     if (end < this.#durableRevision)
@@ -45,7 +50,8 @@ export class WritePrefix {
     const expected = new Map(kept.map((write) => [write.key, write]));
     const actual = new Map(found.map((write) => [write.key, write]));
     for (const key of new Set([...expected.keys(), ...actual.keys()])) {
-      const [wanted, got] = [expected.get(key), actual.get(key)];
+      const wanted = expected.get(key);
+      const got = actual.get(key);
       if (wanted?.value !== got?.value || wanted?.revision !== got?.revision)
         throw new Violation(
           'durability',

@@ -22,20 +22,23 @@ export const backups: Feature = ({ world, random }) => {
   const keys = random.chance(0.5) ? [random.bytes(32)] : undefined;
   const settings = { store, keys, everyMs: pick(random, [15_000, HOUR_MS]), keepMs: pick(random, [30_000, HOUR_MS]) };
   for (const machine of world.machines) machine.backup = settings;
+  // The checker's own client of the target. Its gate belongs to no process, so it is never paused or killed.
   const place = store.client(new EventGate());
   let firstClockMs: number | undefined;
+  /** Returns whether the backup has caught up with the log entry `index`. If not, it first waits for `POLL_MS`. */
   const hasEntry = async (index: number): Promise<boolean> => {
     const timelines = await listTimelines(new Archive(place, { keys }));
     if (timelines.length > 1) throw new Violation('backup', `a single cluster wrote ${timelines.length} timelines`);
     const head = timelines[0]?.head;
     firstClockMs ??= head?.clockMs;
-    // The head is the leader's claim that the backup can be restored up to there. An idle one leaves out only ticks of the clocks.
+    // The timeline's head records the log index up to which the backup can be restored. An idle leader does not ship the ticks of
+    // its clocks, and only renews the head. A head that was renewed during this wait therefore counts as caught up too.
     const isRenewed = head?.idleMs !== undefined && head.clockMs > (firstClockMs ?? 0) + POLL_MS;
     return (head?.index ?? 0) >= index || isRenewed || (await world.sleep(POLL_MS).then(() => false));
   };
   return {
     async run() {
-      // No cluster is created while its target cannot be read.
+      // A cluster is not created while its target cannot be read, so the faults begin only after the first upload.
       while (!world.isHealing && (await place.list('')).length === 0) await world.sleep(200);
       for (; !world.isHealing; await world.sleep(8000 * random.float())) {
         store.fault = random.chance(0.3) ? pick(random, STORE_FAULTS) : undefined;

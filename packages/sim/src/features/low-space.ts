@@ -14,11 +14,13 @@ export const lowSpace: Feature = ({ world, plan: { features }, random, operator 
   for (const machine of world.machines) machine.config = { ...machine.config, quotaBytes };
   const reactionMs = pick(random, [500, 4000]);
   let isFinished = false;
+  /** Compacts the whole history if `isNeeded` says so. Its argument is whether the store is full or nearly so. */
   const compactIf = async (isNeeded: (isFull: boolean) => boolean): Promise<void> => {
     const { leader } = world;
     const store = leader?.process?.running?.storage.store;
     if (!leader || !store) return;
-    // A user with a rate limit runs out of its share before it can raise the alarm.
+    // A user with a rate limit may write only while its history is smaller than the free space, so it is refused before it can
+    // raise the alarm. The operator therefore also compacts when that history exceeds half of the free space.
     const isShareLow = store.historyUsage.bytesOf(USER) > Math.max(0, quotaBytes - store.sizeBytes) / 2;
     if (!isNeeded(isShareLow || store.alarms.has(pb.AlarmType.NOSPACE))) return;
     const { revision, compactRevision } = store.state;

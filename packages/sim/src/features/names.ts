@@ -24,6 +24,7 @@ export type FeatureName = keyof typeof CHANCES;
 export const FEATURE_NAMES = Object.keys(CHANCES) as readonly FeatureName[];
 
 export function drawFeatures(seed: number): FeatureName[] {
+  // The offset separates this random stream from the one that the plain seed starts (see plan.ts).
   const random = seededRandom(seed + 0.4375 * 2 ** 32);
   const drawn = FEATURE_NAMES.filter((name) => random.chance(CHANCES[name]));
   // Tenants are users, so they exist only under authentication.

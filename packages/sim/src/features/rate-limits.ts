@@ -16,6 +16,7 @@ export const rateLimits: Feature = ({ world, plan: { features }, random, operato
   // Applications must be able to drain their queue in time.
   const requestsPerSecond = features.includes('sdk') ? 100 : pick(random, [5, 20]);
   const burst = pick(random, [4, 20]);
+  // A cluster that holds its feature level must refuse to set the limit.
   const isAccepted = !features.includes('held-level');
   return {
     async setUp() {
@@ -35,6 +36,8 @@ export const rateLimits: Feature = ({ world, plan: { features }, random, operato
       const machine = core[0] as Machine;
       const read = (): Promise<unknown> => world.user.unary(machine, pb.KV.methods.range, READ).catch(ignoreStatus);
       await read(); // Logs in.
+      // Let the token bucket fill up, and then send three times its capacity at once. The member must serve the capacity, plus at
+      // most what the bucket has regained meanwhile. Without an effective limit, it must serve every read.
       await world.sleep((1000 * burst) / requestsPerSecond / machine.clock.rate + 1);
       const startMs = machine.clock.monotonicMs();
       const sent = 3 * burst;

@@ -21,7 +21,7 @@ const LARGE_VALUE_BYTES = 1500;
 const LIMITS = quotapb.UserLimits.create({ maxLeases: 3, maxWatches: 3, maxWriteRate: 4000 });
 
 export const tenants: Feature = ({ world, plan, random, operator }) => {
-  // Shrinking may have removed it.
+  // Tenants need authentication, which the shrinking of a failed plan may have removed.
   if (!plan.features.includes('auth')) return {};
   const send: Send = async (call, machine, session) =>
     (await operator.send(call, machine, TIMEOUT_MS, session)).outcome ?? { kind: 'unknown', why: 'no outcome' };
@@ -36,6 +36,7 @@ export const tenants: Feature = ({ world, plan, random, operator }) => {
   const habits = shuffled(random, HABITS).slice(0, random.between(2, HABITS.length));
   const quiet = new QuietTenant(world, send);
   const guests = new Guests(world, random, quiet);
+  // A cluster that holds its feature level refuses to set limits.
   const isLimited = !plan.features.includes('held-level');
   const setLimits = async (leader: Machine): Promise<void> => {
     const value = { user: careless.name, requestsPerSecond: 1000, burst: 1000, limits: LIMITS };
@@ -43,8 +44,10 @@ export const tenants: Feature = ({ world, plan, random, operator }) => {
     const { outcome } = await operator.send({ kind: 'quota', request }, leader, SETUP_TIMEOUT_MS);
     if (outcome?.kind !== 'answered') throw new Violation('fairness', `setting the limits of a tenant was ${outcome?.kind}`);
   };
+  /** Runs one burst of a habit, which is one way to overuse a resource, and checks that the member has kept the tenant to its limit. */
   const runHabit = async (habit: Habit, machine: Machine): Promise<void> => {
-    const [member, startMs] = [machine.process?.running, machine.clock.monotonicMs()];
+    const member = machine.process?.running;
+    const startMs = machine.clock.monotonicMs();
     const served = await careless.runHabit(habit, machine);
     if (!isLimited) return;
     if (habit === 'watches') checkWithinLimit(served, LIMITS.maxWatches, `watches on ${machine.name}`);

@@ -40,7 +40,7 @@ export const CI_PLANS: readonly CiPlan[] = [
   plan(1, COMPATIBLE_FEATURES),
 ];
 
-/** Seeds 90, 160 and 225 accompany the plans that have found a bug. */
+/** The seeds of each scenario. Seeds 90, 160 and 225 are here because their plans, which are listed above, have found a bug. */
 export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...number[]]>> = {
   access: [7],
   audit: [29],
@@ -74,7 +74,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   deployments: [1, 2],
   standby: [46],
   'low-space': [82],
-  // In the second, every disk is lost while the witness would still be writing.
+  // With the second seed, every disk is lost while the client of the linearizability check would still be writing.
   membership: [1, 770_979_551],
   sweep: [13],
   honest: [26],

@@ -2,6 +2,9 @@
 //
 // The size of the heap is too noisy to show a small leak, because it includes compiled code and V8's own tables. A heap
 // snapshot tells these from the program's objects, and gives each object an ID that stays the same in later snapshots.
+//
+// Objects are grouped by their *place*: the last few named fields on the shortest path from the roots, followed by the object's
+// own class or type, as in `Server.#calls > Call.timer > closure`. A leak shows as a place that grows between two censuses.
 import { getHeapSnapshot } from 'node:v8';
 
 interface Snapshot {
@@ -31,6 +34,7 @@ const COUNTED = new Set(['object', 'closure', 'regexp', 'string', 'concatenated 
 const SKIPPED = new Set(['code', 'object shape']);
 /** The number of steps by which a place is told from others. */
 const PLACE_STEPS = 3;
+/** An edge in a snapshot is three numbers: its type, the index of its name in `strings`, and the offset of its target in `nodes`. */
 const EDGE_FIELDS = 3;
 
 /**
@@ -44,6 +48,7 @@ export async function takeCensus(boundedFields: readonly string[]): Promise<Cens
 }
 
 function censusOf({ snapshot: { meta }, nodes, edges, strings }: Snapshot, boundedFields: readonly string[]): Census {
+  // `nodes` and `edges` are flat arrays of numbers. A node takes `width` of them, and the edges are in the order of their nodes.
   const width = meta.node_fields.length;
   const column = (name: string): ((node: number) => number) => {
     const offset = meta.node_fields.indexOf(name);
@@ -57,6 +62,7 @@ function censusOf({ snapshot: { meta }, nodes, edges, strings }: Snapshot, bound
 
   // A breadth-first search gives each object its shortest path from the roots, of which the last named steps are kept.
   const paths = new Paths();
+  // The number of each node's path, or -1 until the node is reached. Node 0 is the root, and has the empty path.
   const pathOf = new Int32Array(firstEdge.length).fill(-1, 1);
   const queue = [0];
   const bounded: [field: number, node: number][] = [];
@@ -85,6 +91,7 @@ function censusOf({ snapshot: { meta }, nodes, edges, strings }: Snapshot, bound
     }
   }
 
+  // The search has stopped at the bounded fields, so whatever is still unreached behind one is retained only through such fields.
   const largest = new Uint32Array(boundedFields.length);
   for (const [field, root] of bounded) {
     if (pathOf[root] !== -1) continue;
@@ -125,12 +132,14 @@ class Paths {
 }
 
 /**
- * Returns by how many objects each place has grown, in descending order. Objects that are in both censuses are left out,
- * because their shortest path may have changed. So may that of objects which replace others, such as periodic timers. A
- * place has therefore grown no more than all places with the same last field together.
+ * Returns by how many objects each place has grown, in descending order. The growth is the least of three counts:
  *
- * V8 keeps IDs by address, so a new object can inherit the ID of a dead one, whose death then goes unnoticed. The places
- * with the same last field must therefore also have grown in a count of all their objects.
+ * - The new objects of the place, less its dead ones. Objects that are in both censuses are left out, because their shortest path
+ *   may have changed.
+ * - The same count over all places with the same last field. An object that replaces another, such as a periodic timer, may have
+ *   a different shortest path than its predecessor.
+ * - The change in the number of all objects with that last field. V8 keeps IDs by address, so a new object can inherit the ID of
+ *   a dead one, whose death the first two counts then miss.
  */
 export function growthBetween(before: Census, after: Census): [place: string, objects: number][] {
   const growth = new Map<string, number>();

@@ -38,6 +38,7 @@ const REGRESSIONS = [
   'live.changes abandoned',
 ];
 
+/** The first pass fills the caches and pools, so whatever the second pass adds to the heap or to the members is a finding. */
 export async function runLeakSweep({ seed, members, repetitions, only, isSample }: LeakRun): Promise<LeakReport> {
   await preloadServer();
   const subjects = new Map(
@@ -70,8 +71,9 @@ let gc: (() => void) | undefined;
 
 const isSampled = (name: string, seed: number): boolean => REGRESSIONS.includes(name) || (hashOf(name, seed) >>> 16) % SAMPLE_STEP === 0;
 
-/** What a finalizer releases may hold something that has a finalizer too. */
+/** Collects garbage and lets the finalizers run. It does so twice, because what a finalizer releases may have a finalizer too. */
 async function collect(): Promise<void> {
+  // This makes `gc` available in new contexts, even if Node was started without the flag.
   setFlagsFromString('--expose-gc');
   gc ??= runInNewContext('gc') as () => void;
   for (let i = 0; i < 2; i++) {

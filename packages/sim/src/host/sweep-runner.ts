@@ -6,7 +6,7 @@ import { preloadServer } from './preload.ts';
 
 export interface SweepSummary {
   cells: number;
-  /** It does not count the known failures. */
+  /** The number of cells with a violation, apart from those in known-failures.ts. */
   failed: number;
   /** The number of cells that `includes` left out. */
   omitted: number;

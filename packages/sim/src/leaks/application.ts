@@ -10,15 +10,20 @@ import { ProcessNetwork } from '../world/process-network.ts';
 
 export const PASSWORD = 'secret';
 
+/** Offers each kind of client that the sweep calls. All of their requests pass through `onRequest`, where a batch can disturb them. */
 export class Application {
+  /** Every timer and socket event of the process passes through this gate. After `gate.kill()`, none is delivered. */
   readonly gate: EventGate = new EventGate();
   readonly net: ProcessNetwork;
   /** Never aborts, like the signal with which an application shuts down. */
   readonly signal: AbortSignal = new AbortController().signal;
+  /** A store of the typed API, for the user `app`. */
   readonly kv: Store;
+  /** An etcd client for root. */
   readonly client: Client;
   /** A store on `client`. */
   readonly rootKv: Store;
+  /** A bare connection to the first endpoint. */
   readonly channel: Channel;
   /** Called before each request. The request fails with the error that it returns. */
   onRequest: (() => GrpcError | undefined) | undefined;
@@ -43,6 +48,7 @@ export class Application {
     await Promise.all([this.kv.close({ timeout: '1s' }), this.client.close()]);
   }
 
+  /** Opens a channel that consults `onRequest`. With `isEtcd`, it rejects the unary calls of DistroKV's own services. */
   #channelTo(target: string, isEtcd: boolean): Channel {
     const channel = createChannel(target, { env: this.#env });
     const [unary, stream] = [channel.unary.bind(channel), channel.stream.bind(channel)];

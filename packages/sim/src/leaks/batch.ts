@@ -1,4 +1,6 @@
-// Runs one batch of the leak sweep: some calls of one subject at once, which all meet the same ending.
+// Runs one batch of the leak sweep: `count` concurrent calls of one *subject* (the call under test), which all meet the same
+// *ending* (such as an abort, a timeout or a lost connection). The calls come from a *resident* process, which lives for the
+// whole sweep, or from a *visitor*, which is started for this batch and then closed or killed.
 import { messageOf } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { range } from '../random-choice.ts';
@@ -31,6 +33,7 @@ export async function runBatch(deployment: Deployment, batch: Batch): Promise<nu
   const { stage, dispose } = await stageOf(deployment, application, count, signal);
   const call = await subject.prepare(stage);
 
+  // The ending strikes while request number `at` is in flight. An ending that refuses fails that request and all later ones.
   let requests = 0;
   let struck: Promise<unknown> | undefined;
   application.onRequest = () => {
@@ -44,6 +47,7 @@ export async function runBatch(deployment: Deployment, batch: Batch): Promise<nu
       timer.cancel();
       resolve(outcomes);
     };
+    // The calls of a killed process never settle, so its death ends the wait.
     if (process === 'visitor') application.gate.onDeath(() => end([]));
     void Promise.allSettled(range(count).map(call)).then(end);
   }).finally(() => (application.onRequest = undefined));
@@ -57,6 +61,7 @@ export async function runBatch(deployment: Deployment, batch: Batch): Promise<nu
   return requests;
 }
 
+/** Builds what the subject works with. `dispose` closes whatever the subject has declared with `own`, and its `other` process. */
 async function stageOf(
   deployment: Deployment,
   { kv, rootKv, client, channel, gate }: Application,
@@ -66,7 +71,7 @@ async function stageOf(
   const owned: AsyncDisposable[] = [];
   let other: Application | undefined;
   let isOver = false;
-  // What a row still does in the background ends with the batch.
+  // A sleep never resolves once the batch is over, which stops whatever a subject still does in the background.
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => void deployment.sleep(ms).then(() => isOver || resolve()));
   const stage: Stage = {
     kv,

@@ -5,7 +5,10 @@ import { SIZES } from './deployment.ts';
 /** An entry of an HPACK table counts for at least 32 of its 4,096 bytes. */
 const HPACK_ENTRIES = 128;
 
-/** Each bound is the most entries, which the comment beside it names, times the most objects in an entry. */
+/**
+ * The bound of each field is its highest number of entries, times the highest number of objects in an entry. The comment beside a
+ * bound says what limits the entries, usually a constant in the field's own module.
+ */
 export const BOUNDS: ReadonlyMap<string, number> = new Map([
   ['RequestHeaders.#blocks', 256 * 6], // MAX_BLOCKS
   ['HpackEncoder.#cache', 256 * 8], // MAX_CACHED_BLOCKS

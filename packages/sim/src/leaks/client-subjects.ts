@@ -1,4 +1,6 @@
-// The calls of the etcd client, and the calls of the typed API that keep something for each name.
+// The subjects of the leak sweep for the calls of the etcd client, and for the calls of the typed API that keep something for
+// each name. A subject is one call that the sweep repeats. It spreads `call` into its options, to pass on the sweep's abort
+// signal.
 import { utf8 } from '@distrokv/base';
 import type { Client } from '@distrokv/client';
 import { type Store, text } from '@distrokv/kv';
@@ -7,7 +9,10 @@ import { type Stage, type Subject, calling } from './subject.ts';
 
 type Call = (stage: Stage) => Promise<unknown>;
 
-/** Requires an entry for each method of the client, apart from those in `iterator-subjects.ts` and `endings.ts`. */
+/**
+ * Requires an entry for each method of the client, apart from those in `iterator-subjects.ts` and `endings.ts`. An entry with
+ * `fails` is a call that may be rejected although nothing disturbs it, such as the removal of a member that does not exist.
+ */
 type ClientCalls = {
   readonly [
     K in Exclude<keyof Client, 'watch' | 'observe' | 'snapshot' | 'close' | symbol> as Client[K] extends (...args: never) => unknown

@@ -29,9 +29,14 @@ async function syncDirectories(fs: MemoryFileSystem): Promise<void> {
   }
 }
 
+/**
+ * A cluster with authentication, and the client processes that call it. The three *residents* live as long as the cluster: one
+ * for ordinary calls, one that finds only the etcd API, and an operator that prepares and cleans up. A *visitor* is a further
+ * process, which its caller closes or kills.
+ */
 export class Deployment {
   readonly cluster: Cluster<SimulatedTime>;
-  /** See `Stage.dropLater`. */
+  /** Objects that the subjects have abandoned. They stay alive here until the sweep empties the list, and then collects garbage. */
   readonly dropped: unknown[] = [];
   #residents: Readonly<Record<'resident' | 'resident on etcd' | 'operator', Application>> | undefined;
   #endpoints: [string, ...string[]] = ['n1:2379'];
@@ -83,6 +88,7 @@ export class Deployment {
     return (this.#token = (await this.#call(pb.Auth.methods.authenticate, { name: 'root', password: PASSWORD })).token);
   }
 
+  /** Deletes the keys that the subjects have written, and returns the store's revision. */
   async deleteKeys(): Promise<number> {
     return (await this.residents.operator.client.delete(APP, { prefix: true })).header?.revision ?? 0;
   }
@@ -111,7 +117,8 @@ export class Deployment {
     const { client } = this.residents.operator;
     await this.sleep(SETTLE_MS);
     await this.discardHistory();
-    // On etcd, a key with a long TTL has a lease, which outlives the key by design.
+    // On etcd, a key with a long TTL has a lease, which outlives the key by design. Such leases are revoked, and the others
+    // counted.
     let leases = 0;
     for (const { id } of (await client.leases()).leases)
       if ((await client.leaseTimeToLive(id)).grantedTTL > SETTLE_MS / 1000) await client.leaseRevoke(id);

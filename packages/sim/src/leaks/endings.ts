@@ -10,8 +10,8 @@ export interface Target {
 
 export interface Ending {
   /**
-   * The process that makes the calls. The default is the resident one, which lives as long as the member. A visitor is
-   * started for these calls alone.
+   * The process that makes the calls. The default is the resident one, which lives as long as the member. `resident on etcd` is
+   * another such process, which finds only the etcd API. A visitor is started for these calls alone.
    */
   readonly process?: 'visitor' | 'resident on etcd';
   /** The signal that the calls get: one that outlives them, or their own. */
@@ -40,10 +40,12 @@ export const ENDINGS: Readonly<Record<string, Ending>> = {
   'lost connection': {
     signal: 'lasting',
     strike({ application: { net }, machines }) {
+      // Refusing the members resets the connections to them. The second call allows new connections at once.
       net.refuse(machines.map(({ name }) => name));
       net.refuse([]);
     },
   },
   close: { process: 'visitor', signal: 'lasting', strike: ({ application }) => application.close() },
+  // Killing the process's gate stops its timers and destroys its sockets, without any cleanup by the client library.
   'client that vanishes': { process: 'visitor', strike: ({ application }) => application.gate.kill() },
 };

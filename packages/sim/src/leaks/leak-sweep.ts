@@ -26,6 +26,7 @@ const STEP_MS = 250;
 /** Successive batches strike at these fractions of the requests. */
 const FRACTIONS = [0, 0.5, 1];
 
+/** Runs the passes on one deployment. A *cell* is one subject with one ending, and a *batch* is `count` concurrent calls of a cell. */
 export class LeakSweep {
   /** The batches that have gone wrong for other reasons than a leak. */
   readonly failures: Set<string> = new Set();
@@ -53,6 +54,7 @@ export class LeakSweep {
     return this.#drive(this.#deployment.settle());
   }
 
+  /** Runs the cells of one subject. The undisturbed cell comes first, and shows how many requests there are for an ending to strike. */
   async #repeat(name: string, subject: Subject, batches: number): Promise<void> {
     const { seed, count, isSample } = this.#options;
     const draw = hashOf(name, seed);
@@ -71,6 +73,7 @@ export class LeakSweep {
           this.failures.add(`${name}, ${way}: ${messageOf(error)}`);
         }
         this.calls += count;
+        // These subjects create quotas, users or roles, which would otherwise count as leaks.
         if (/Quota|RateLimit|Auth/.test(name)) await this.#deployment.deleteRecords();
       }
     }

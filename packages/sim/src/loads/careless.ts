@@ -1,8 +1,11 @@
-// What a load needs from its host, which is the simulator or the `tenants` benchmark, and what all loads share.
+// A load is the most expensive way in which a careless tenant can use some methods while it stays within its permissions. This
+// file has what a load needs from its host, which is the simulator or the `tenants` benchmark, and the client that all loads
+// share.
 import { utf8 } from '@distrokv/base';
 import type { CallOptions, Channel, ClientStream } from '@distrokv/grpc';
 import { type Method, keyspb, etcdserverpb as pb } from '@distrokv/proto';
 
+/** The most keys in one request of `fill`. Keys with a lease are put by a transaction, which has at most 128 operations by default. */
 const BATCH_KEYS = { plain: 1000, leased: 128 } as const;
 
 export interface LoadSize {
@@ -46,6 +49,7 @@ interface Fill {
   readonly expiresAtMs?: number;
 }
 
+/** The tenant's client. `flood` and `hoard` start work that the host keeps running, and `fill` and `prepare` write its data as root. */
 export class Careless {
   readonly host: LoadHost;
   readonly size: LoadSize;
@@ -99,6 +103,7 @@ export class Careless {
   /** Writes a folder as root. Returns early, with the number of keys so far, if they are about to expire. */
   async fill(folder: string, count: number, { valueBytes = 1, lease = 0n, expiresAtMs = 0 }: Fill = {}): Promise<number> {
     const { host } = this;
+    // A request also stays at about 1 MiB, with an allowance of 100 bytes for each key besides its value.
     const batchKeys = Math.min(BATCH_KEYS[lease === 0n ? 'plain' : 'leased'], Math.ceil(2 ** 20 / (valueBytes + 100)));
     let written = 0;
     while (written < count && (expiresAtMs === 0 || host.wallMs() < expiresAtMs - 1000)) {

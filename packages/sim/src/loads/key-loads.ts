@@ -1,4 +1,8 @@
 // The careless loads of the methods that read and write keys.
+//
+// A load is the most expensive use that a tenant may make of a method (careless.ts). `flood(method, fieldsOf, inFlight, pauseMs)`
+// keeps `inFlight` calls running, and pauses after each one that fails. `hoard` opens streams and never reads them. The sizes
+// follow from `tenant.size`, and each label gives them for the benchmark.
 import { utf8 } from '@distrokv/base';
 import { browse, keyspb, kvservice, etcdserverpb as pb, usage } from '@distrokv/proto';
 import { type Load, putOp } from './careless.ts';
@@ -40,7 +44,8 @@ export const smallWrites: Load = {
   label: '1,000 small puts, gets and deletes',
   start(tenant) {
     const { get, put: legacyPut, delete: legacyDelete } = kvservice.KVService.methods;
-    const [value, inFlight] = [tenant.host.randomBytes(256), tenant.size.calls / 5];
+    const value = tenant.host.randomBytes(256);
+    const inFlight = tenant.size.calls / 5;
     const keyOf = (i: number): string => `${tenant.host.name}/${i % 10_000}`;
     tenant.flood(put, (i) => ({ key: utf8(keyOf(i)), value }), inFlight);
     tenant.flood(range, (i) => ({ key: utf8(keyOf(i)) }), inFlight);

@@ -1,4 +1,8 @@
 // The careless loads of watches, leases, locks and elections.
+//
+// A load is the most expensive use that a tenant may make of a method (careless.ts). `flood(method, fieldsOf, inFlight, pauseMs)`
+// keeps `inFlight` calls running, and pauses after each one that fails. `hoard` opens streams and never reads them. The sizes
+// follow from `tenant.size`, and each label gives them for the benchmark.
 import { health, etcdserverpb as pb, v3electionpb, v3lockpb } from '@distrokv/proto';
 import type { Careless, Load } from './careless.ts';
 
@@ -14,6 +18,7 @@ async function drain({ responses }: { readonly responses: AsyncIterable<unknown>
   for await (const _ of responses);
 }
 
+/** Keeps overwriting one key, so that the watches have events. */
 function rewrite(tenant: Careless, valueBytes: number): void {
   const value = tenant.host.randomBytes(valueBytes);
   tenant.flood(pb.KV.methods.put, () => ({ key: tenant.key('data/config'), value }), 1, 100);
@@ -66,6 +71,7 @@ export const leases: Load = {
     tenant.flood(leaseLeases, () => ({}), 10, 100);
     tenant.host.repeat(tenant.size.calls / 10, 100, async (_, caller) => {
       const stream = tenant.stream(leaseKeepAlive, { id }, caller);
+      // Every other renewal is for the granted lease, and the rest are for the IDs that follow it.
       for (let i = 0; i < 100; i++) stream.send({ id: id + BigInt(i % 2) * BigInt(i) });
       stream.finish();
       await drain(stream);
@@ -93,7 +99,8 @@ export const locks: Load = {
   label: 'Locks and elections with 400,000 keys under their name',
   async start(tenant) {
     await tenant.prepare();
-    const [name, lease] = [tenant.key('data'), await tenant.grant()];
+    const name = tenant.key('data');
+    const lease = await tenant.grant();
     const { lock, unlock } = v3lockpb.Lock.methods;
     const key = { name, key: tenant.key('data/0'), rev: 1, lease };
     tenant.flood(lock, () => ({ name }), tenant.size.calls / 10, 100);

@@ -17,6 +17,7 @@ export interface MemberView {
   readonly hasSpaceAlarm?: boolean;
   /** Whether the disk was wiped, and the member has not rejoined yet. */
   readonly isWiped?: boolean;
+  /** Log indexes: the last entry, the last one that is on disk, the last committed one and the last applied one. */
   readonly last: number;
   readonly onDisk: number;
   readonly commit: number;

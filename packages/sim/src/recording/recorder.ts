@@ -11,6 +11,10 @@ import { isSameView, viewOf } from './member-view.ts';
 
 export type RecordingSink = (event: RecordingEvent) => void;
 
+/**
+ * Hooks into the world's trace, network and clock, and passes each event to `sink`. Messages and notes are reported as they
+ * happen. The members' states and the clients' operations are polled by `capture`, whenever the simulation is idle.
+ */
 export class Recorder {
   readonly #world: World;
   readonly #history: History;
@@ -99,7 +103,10 @@ export class Recorder {
     return isProbe;
   }
 
-  /** Machines are drawn in the order of their numbers, so this is where a partition lies in a picture. */
+  /**
+   * Returns the first machine, counting from `from` toward `to`, that `from` cannot reach. The playground draws the machines in
+   * the order of their numbers, so it shows the message as lost just before that one.
+   */
   #firstCutOff(from: number, to: number): number {
     let machine = from;
     while (machine !== to && !this.#world.network.isCut(from, machine)) machine += Math.sign(to - from);

@@ -2,7 +2,7 @@
 // store, runs out of work, is killed or loses its disk, or serves another process that closes. Meanwhile the target is slow,
 // full or silent, and between two processes the volume may be lost. It checks that:
 //
-// - if `close` resolved without a report, a restore has every acknowledged write,
+// - if `close` resolved without reporting an incomplete backup, a restore has every acknowledged write,
 // - a store whose volume was lost is refused, or comes back with all of those writes, and
 // - with a healthy target, `close` reports nothing, and a store that may restore itself starts.
 import { defined, fromUtf8, utf8 } from '@distrokv/base';
@@ -21,6 +21,10 @@ import type { World } from '../world/world.ts';
 import type { ScenarioWitness } from './scenario-witness.ts';
 
 const OPENINGS = 14;
+/**
+ * How a process ends. With `exit`, it runs out of work and completes the backup without closing the store. With `guest-closes`,
+ * another process that uses the store asks for the backup to be flushed. With `power`, the machine loses power.
+ */
 const ENDINGS = ['close', 'close', 'close-with-timeout', 'exit', 'guest-closes', 'disk-error', 'kill', 'power'] as const;
 const LIFETIMES_MS = [0, 300, 6000, 25_000];
 const GRACE_MS = 2000;
@@ -42,6 +46,7 @@ export async function backupClosesScenario(world: World, _seed: number, witness:
   await witness.checkRestored(restored);
 }
 
+/** The one machine and the one backup target that all processes use in turn, and what the store has promised so far. */
 class Run {
   readonly target: Target;
   readonly #world: World;
@@ -51,10 +56,11 @@ class Run {
   readonly #settings: NonNullable<Machine['backup']>;
   /** The keys and roles that the store has acknowledged. Each name is written once. */
   #acknowledged = new Set<string>();
-  /** Those that a restore must have. */
+  /** The names that a restore must have, because they were acknowledged before a process ended with a complete backup. */
   #promised: readonly string[] = [];
   /** Whether the log may have been truncated past the end of the backup, after which a restore must be refused. */
   #mayHaveGap = false;
+  /** Whether the current process was told, when it stopped, that its backup is incomplete. */
   #hasReported = false;
   #count = 0;
 
@@ -71,7 +77,7 @@ class Run {
       everyMs: pick(random, [4000, 3_600_000]),
       keepMs: pick(random, [5000, 3_600_000]),
       restores: random.chance(0.7),
-      // Writes that wait leave nothing for a close to do. The deployments scenario has those.
+      // If writes waited for their upload, a close would have nothing left to do. The deployments scenario covers that mode.
       waits: false,
       onFailure: ({ isAtStop }) => void (this.#hasReported ||= isAtStop),
     };
@@ -85,6 +91,7 @@ class Run {
     machine.disk.replace();
     const hasBackup = !((await restore(world, this.target, { allowsIncomplete: true })) instanceof ServerError);
     if (!hasBackup && this.#promised.length > 0) throw new Violation('backup', 'the promised backup is gone');
+    // A script that knows nothing of the backup creates a new store on the empty volume. The application must refuse that store.
     if (hasBackup && random.chance(0.2)) {
       const script = defined(await this.#open(false), 'a store without a backup');
       await script.connect(machine.name).unary(pb.KV.methods.put, pb.PutRequest.create({ key: utf8('script') }));
@@ -92,12 +99,14 @@ class Run {
       if ((await this.#open(true)) !== undefined) throw new Violation('backup', 'a store that a script created started beside the backup');
       machine.disk.replace();
     }
+    // The first starts may crash or meet a failing target. The last one has a healthy target.
     if (random.chance(0.4)) await this.#crashWhileOpening();
     this.#store.fault = random.chance(0.4) ? pick(random, STORE_FAULTS) : undefined;
     let server = await this.#open(true);
     this.#store.fault = undefined;
     server ??= await this.#open(true);
     if (server === undefined) {
+      // A refusal is correct only if there is a backup that the store may not restore by itself. An operator then restores it.
       if (!hasBackup || (this.#settings.restores === true && !this.#mayHaveGap)) throw new Violation('liveness', 'the store was refused');
       const restored = await restore(world, this.target, { allowsIncomplete: true });
       if (restored instanceof ServerError) throw restored;
@@ -139,6 +148,7 @@ class Run {
     }
   }
 
+  /** Runs one process from its start to `ending`, and then checks what it has promised. `hasFaults` makes the target fail meanwhile. */
   async runProcess(hasBackup: boolean, ending: Ending, hasFaults: boolean): Promise<void> {
     const [world, machine] = [this.#world, this.#machine];
     const { random } = world;

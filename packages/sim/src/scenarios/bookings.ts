@@ -1,5 +1,9 @@
-// The bookings scenario. Applications book rooms in transactions that read an index, delete and count by one, turn pages back, and
-// update one record in bursts, while members fail. Some seeds have only the etcd API. The history of the records is the model.
+// The bookings scenario. Applications book rooms in transactions that read an index, while members fail. They also delete and
+// count through an index, page forward and back, and update one record in bursts. In some seeds, the server has only the etcd
+// API.
+//
+// Each read is recorded with its revision. At the end, the store's history is replayed: no two bookings of a room may ever
+// overlap, each read must agree with the bookings at its revision, and each update must have been applied once.
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { type Client, createClient, mvccpb } from '@distrokv/client';
 import { createMemoryEnv } from '@distrokv/env';
@@ -56,6 +60,7 @@ export async function bookingsScenario(world: World): Promise<void> {
   await kv.close();
 }
 
+/** The calls of all applications, and what they have recorded for `replay` to check. */
 class Run {
   readonly #world: World;
   readonly #isEtcd: boolean;
@@ -91,8 +96,9 @@ class Run {
     await kv.close();
   }
 
+  /** Reads the history up to a marker key that it writes, and runs each recorded check when it reaches that check's revision. */
   async replay(client: Client): Promise<void> {
-    // The marker is no booking, so the space must no longer be indexed.
+    // The server refuses a plain write to an indexed space, so the definition of the indexes is deleted before the marker is put.
     const name = utf8('bookings');
     const value = pb.DeleteRangeRequest.create({ key: definitionKeyOf(name) });
     await client.txn({ compare: [copyMark(name)], success: [{ request: { case: 'requestDeleteRange', value } }] });
@@ -127,9 +133,15 @@ class Run {
 
   #book(bookings: Bookings): Promise<void> {
     const { random } = this.#world;
-    const [id, room, guest, start] = [`${++this.#ids}`, pick(random, ROOMS), random.below(GUESTS), random.below(HOURS)];
-    const [end, ttl] = [start + 1 + random.below(4), random.chance(0.3) ? (`${1 + random.below(MAX_TTL_MS)}ms` as const) : undefined];
+    const id = `${++this.#ids}`;
+    const room = pick(random, ROOMS);
+    const guest = random.below(GUESTS);
+    const start = random.below(HOURS);
+    const end = start + 1 + random.below(4);
+    const ttl = random.chance(0.3) ? (`${1 + random.below(MAX_TTL_MS)}ms` as const) : undefined;
     return bookings.transaction(async (tx) => {
+      // The index orders a room's bookings by their end. The room is free unless the first one that ends after `start` begins too
+      // early.
       const [next] = await tx.by.slot.list({ prefix: [room], gt: [room, start], limit: 1 });
       if (next === undefined || next[1].start >= end) tx.set(id, { room, guest, start, end }, { ttl });
     });
@@ -145,6 +157,7 @@ class Run {
     this.#checks.push({ revision, check });
   }
 
+  /** Reads the first page of a room's bookings, returns to it from the second page, and counts them, all at one revision. */
   async #read({ by }: Bookings): Promise<void> {
     const bounds = { prefix: [pick(this.#world.random, ROOMS)] } as { readonly prefix: [string] };
     const { items, revision, cursor } = await by.slot.list({ ...bounds, limit: 2 }).page();

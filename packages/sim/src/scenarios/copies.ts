@@ -48,7 +48,7 @@ async function runCopies(world: World, hasMembersFile: boolean): Promise<void> {
     for (const machine of copy.machines) machine.start();
     await world.sleep(CONTACT_MS);
     if (setup === 'their own member list') await untilMoved(world, copy);
-    // While an original is down, only what happened before tells its copy from a restart.
+    // While an original member is down, its copy looks like that member after a restart. Only earlier events tell the two apart.
     for (const machine of shuffled(random, members).slice(random.below(MEMBERS))) machine.crash('killed');
     for (const machine of copy.machines) machine.start();
     await world.sleep(CONTACT_MS);
@@ -63,11 +63,13 @@ async function runCopies(world: World, hasMembersFile: boolean): Promise<void> {
   checker.isPaused = true;
 }
 
+/** Gives a machine automatic membership, with these contents in its members file. */
 function follow(machine: Machine, membersFile: string): void {
   useMembersFile(machine, 0);
   machine.files.set(MEMBERS_FILE, membersFile);
 }
 
+/** Returns a cluster on the same network, not started yet, with a copy of each machine's disk on a host named `copy-NAME`. */
 function cloneVolumes(world: World, setup: Setup): Cluster {
   const copy = world.neighbor();
   const hostOf = ({ name }: Machine): string => `copy-${name}`;

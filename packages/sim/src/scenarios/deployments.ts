@@ -5,6 +5,10 @@
 // - the process that accepts a write has every key that any process has acknowledged, or has shown to a reader,
 // - at most one process accepts writes, and the others stop with the code `replaced`, and
 // - a store outlives a failing or emptied target, and a lone start on a healthy target succeeds.
+//
+// Each start of such a store is a *run*. It uploads a *claim* to the target, and a run that finds a later claim stops. A run that
+// was just restored serves while it still uploads its first base backup. Until then the target has only a *link*, which tells how
+// to rebuild that base backup from the previous run's (packages/server/src/operations/backup/FORMAT.md).
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
@@ -31,6 +35,7 @@ interface Deployment {
   /** Resolves when the start has succeeded or failed, or the process has been killed. */
   readonly started: PromiseWithResolvers<void>;
   channel?: Channel;
+  /** Whether its background load is running. */
   isBusy: boolean;
   /** Why it has ended. */
   end?: 'killed' | Error;
@@ -56,6 +61,10 @@ export async function deploymentsScenario(world: World, _seed: number, witness: 
   await witness.checkRestored(restored);
 }
 
+/**
+ * The platform that starts and kills the deployments, which all share one backup target. Its function-valued fields are the
+ * random steps of the scenario. After each step, `settle` checks the guarantees.
+ */
 class Host {
   readonly target: Target;
   readonly #world: World;
@@ -72,7 +81,8 @@ class Host {
     this.#store = new ObjectStore(time.timers, random);
     this.#store.repeatChance = pick(random, [0, 0.1, 0.5]);
     this.target = { place: this.#store.client(new EventGate()), keys: random.chance(0.3) ? [random.bytes(32)] : undefined };
-    const [everyMs, keepMs] = [pick(random, [4000, 3_600_000]), pick(random, [60_000, 3_600_000])];
+    const everyMs = pick(random, [4000, 3_600_000]);
+    const keepMs = pick(random, [60_000, 3_600_000]);
     this.#settings = { store: this.#store, keys: this.target.keys, everyMs, keepMs, restores: true };
   }
 
@@ -178,6 +188,7 @@ class Host {
     survivor.isBusy = world.random.chance(0.8);
   }
 
+  /** Starts a process on a new machine, whose disk is empty or a copy of an earlier deployment's. */
   #deploy(): Deployment {
     const world = this.#world.sibling();
     const { random } = world;
@@ -194,6 +205,7 @@ class Host {
     return deployment;
   }
 
+  /** Runs a process until it ends by itself. The only valid reasons are that it was replaced, or that its start was refused. */
   async #live(deployment: Deployment, name: string): Promise<void> {
     const { machine } = deployment;
     const note = (message: string): void => this.#world.trace.note(name, `“${message}”`);

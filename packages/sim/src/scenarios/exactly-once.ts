@@ -45,7 +45,7 @@ export async function exactlyOnceScenario(world: World): Promise<void> {
   if (wrong >= 0) throw new Violation('exactly-once', `increment ${wrong + 1} returned ${results[wrong]}`);
 }
 
-/** Each application prefers another member. */
+/** Returns a store that tries the members in order, starting with number `first`, so that each application prefers a different one. */
 function connect({ machines, random, time }: World, first: number): Store {
   const env = createMemoryEnv({ seed: random.uint32(), time });
   const client = createClient({
@@ -58,6 +58,10 @@ function connect({ machines, random, time }: World, first: number): Store {
   return storeOn(client, { env, close: () => client.close() });
 }
 
+/**
+ * Injects one random fault, and resolves when it has ended. It pauses or isolates the leader, or takes down the leader or all
+ * members and starts them again. `killed` ends only the process, and `lost` is a power failure that loses unsynced writes.
+ */
 export async function injectFault(world: World, leader: Machine): Promise<void> {
   const fault = pick(world.random, ['killed', 'lost', 'stop', 'pause', 'partition'] as const);
   if (fault === 'pause') return leader.pause(5000);

@@ -1,5 +1,6 @@
-// The sweep of honest bursts (method-table.ts). The seed selects an identity, which makes each of its bursts against a
-// healthy cluster with little memory. No call may fail, and every call and stream must make progress.
+// The sweep of honest bursts (method-table.ts). A burst is what a well-behaved client does when it is busiest. The seed selects
+// an identity (anonymous, root or a tenant), which makes each of its bursts against a healthy cluster with little memory. No call
+// may fail, and every call and stream must make progress.
 //
 // Computation takes no simulated time, so a call waits only in queues, behind barriers and for disks.
 import { LEAST_MEMORY_BYTES } from '@distrokv/server';
@@ -28,7 +29,7 @@ const CONNECTED_MS = 6000;
 
 export async function honestScenario(world: World, seed: number): Promise<void> {
   const { random, machines, time } = world;
-  // Both consecutive seeds and every eightieth enumerate the identities.
+  // A campaign runs this scenario for every eightieth seed, and `--scenario` for consecutive seeds. Both reach every identity.
   const identity = IDENTITIES[seed % IDENTITIES.length] as Identity;
   const size = pick(random, [1, 1, 3]);
   while (machines.length < size)

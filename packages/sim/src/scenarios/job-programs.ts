@@ -26,6 +26,7 @@ const DRAIN_MS = 300_000;
 
 type Release = 'former' | 'later';
 
+/** One job's handler in each release, the effects that its runs have had, and the names of its steps whose results are stored. */
 interface Program extends Readonly<Record<Release, Block>> {
   readonly effects: Effects;
   readonly stored: Set<string>;
@@ -38,10 +39,15 @@ export async function jobProgramsScenario(world: World): Promise<void> {
   await new Programs(world).run();
 }
 
+/**
+ * Each round sends jobs to four workers, of which one is paused for longer than its claims last and one is killed. A worker is
+ * paused and killed through its `gate`, which holds back or drops all of its timers and messages.
+ */
 class Programs {
   readonly #world: World;
   readonly #operator: ApplicationProcess;
   readonly #programs = new Map<string, Program>();
+  /** The violations that the handlers and the final check have found. */
   readonly #faults: string[] = [];
 
   constructor(world: World) {
@@ -120,6 +126,7 @@ class Programs {
 
   async #check(id: string, { former, later, effects }: Program): Promise<void> {
     effects.committed = (await this.#operator.kv.get(`log/${id}`)) ?? '';
+    // A step is named after its position in the program, so this is the first transaction that the later release has appended.
     const isLater = ` ${effects.committed}`.includes(` .${former.length}:`);
     const describe = ({ started, entered, committed }: Effects): string => JSON.stringify([[...started], [...entered], committed]);
     const [actual, expected] = [effects, await expectedEffects(isLater ? later : former)].map(describe);

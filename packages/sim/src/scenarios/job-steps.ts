@@ -1,8 +1,8 @@
 // The job-steps scenario. Jobs run through steps, transactions, a sleep and a wait, while workers crash and stall, leaders are
 // killed with responses on their way, and an operator notifies, cancels, replaces, hastens and retries the jobs.
 //
-// Each job has a token of its own, even if it takes the ID of another. Its transactions append to the token's log, so the store
-// shows what was applied, how often, and in which order.
+// The value of each job is a unique token, even if the job takes the ID of another. Its transactions append to the token's log,
+// so the store shows what was applied, how often, and in which order.
 import { type DeadJob, PermanentError, StepError, type StepJob, type StepQueue, type Transaction, text } from '@distrokv/kv';
 import { pick, range } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
@@ -31,6 +31,11 @@ export async function jobStepsScenario(world: World): Promise<void> {
   await new Flows(world).run();
 }
 
+/**
+ * Each round sends jobs and operates on them, while one worker is paused, one is killed, and usually the leader too. A worker is
+ * paused and killed through its `gate`, which holds back or drops all of its timers and messages. At the end the queue is
+ * drained, and the log of each job must match `WHOLE_LOG` or, after a cancellation, `LOG`.
+ */
 class Flows {
   readonly #world: World;
   readonly #operator: ApplicationProcess;
@@ -42,7 +47,9 @@ class Flows {
   readonly #cancelled = new Set<string>();
   /** The IDs for which `notify` has returned true. */
   readonly #notified = new Set<string>();
+  /** The violations that have been found so far. */
   readonly #faults: string[] = [];
+  /** Set after the last round. From then on, no handler fails on purpose. */
   #isCalm = false;
 
   constructor(world: World) {
@@ -52,7 +59,8 @@ class Flows {
   }
 
   async run(): Promise<void> {
-    const [world, { random }] = [this.#world, this.#world];
+    const world = this.#world;
+    const { random } = world;
     const workers = range(3).map(() => this.#startWorker());
     for (let round = 0; round < ROUNDS; round++) {
       const leader = await untilLeader(world);
@@ -95,6 +103,7 @@ class Flows {
     };
     const write = (entry: string, failureChance = 0.1): Promise<void> =>
       job.transaction(entry, (tx) => append(tx, token, entry).then(() => work(failureChance)));
+    // Every run of this job must get the same result from this step, and never that of another job with the same ID.
     const draw = await job.step('draw', () => work(0.1).then(() => `${token} ${random.uint32()}`));
     if (!draw.startsWith(`${token} `) || draw !== (this.#draws.get(token) ?? draw))
       this.#faults.push(`job ${token} has replayed "${draw}"`);
@@ -107,21 +116,27 @@ class Flows {
       return write('refund');
     }
     await job.sleep('pause', `${random.below(200)}ms`);
-    // A message can come between the claim, which reads the trail, and the start or the timeout of the wait.
+    // A message can come between the claim, which reads the job's stored steps and messages, and the start or the timeout of the wait.
     await timers.sleep(200 * random.float());
     await write((await job.receive('answer', { timeout: `${random.below(1000)}ms` })) === undefined ? 'timeout' : 'message');
     if (!this.#isCalm && random.chance(0.1)) throw new PermanentError('as planned');
     await write('end');
   }
 
-  /** Each retry deletes the mark, so a dead job must have one, and a job that dies must not. */
+  /**
+   * Appends an `x` to the job's key under `died/`. `#drain` requires exactly one there, and deletes the key before it retries the
+   * job.
+   */
   async #onDead(tx: Transaction<string>, { value: token }: DeadJob<string>): Promise<void> {
     tx.set(`died/${token}`, `${(await tx.get(`died/${token}`)) ?? ''}x`);
     if (!this.#isCalm && this.#world.random.chance(0.1)) throw new Error('as planned');
   }
 
   async #operate(id: string): Promise<void> {
-    const [world, { random }, queue, { kv }] = [this.#world, this.#world, this.#queue, this.#operator];
+    const world = this.#world;
+    const { random } = world;
+    const queue = this.#queue;
+    const { kv } = this.#operator;
     await world.sleep(300 * random.float());
     await queue.send(id, { id, group: random.chance(0.2) ? pick(random, ['a', 'b']) : undefined });
     this.#sent.add(id);
@@ -138,7 +153,8 @@ class Flows {
   }
 
   async #drain(): Promise<void> {
-    const [queue, { kv }] = [this.#queue, this.#operator];
+    const queue = this.#queue;
+    const { kv } = this.#operator;
     for (let waitedMs = 0; (await kv.count({ prefix: `${QUEUE}/` })) > 0; waitedMs += TTL_MS) {
       if (waitedMs > DRAIN_MS)
         throw new Violation('liveness', `the queue still has ${(await kv.keys({ prefix: `${QUEUE}/` }).toArray())[0]}`);

@@ -18,7 +18,9 @@ const WRITE_INTERVAL_MS = 400;
 const CONVERGENCE_MS = 60_000;
 const EVERYTHING = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
+/** The constructor starts one writer for each machine, which runs until the simulation ends. */
 export class MembershipChecker {
+  /** While set, the writers start no new write. */
   isPaused = false;
   /** While set, the cluster has lost its quorum and was not told to recover, so no write may succeed. */
   mustBeDown = false;
@@ -59,7 +61,10 @@ export class MembershipChecker {
     return this.#revision;
   }
 
-  /** Checks that a client cannot continue from `seen`, which it saw before a recovery. A restore keeps what its backup had. */
+  /**
+   * Checks that a client cannot continue from the revision `seen`, which it saw before a recovery. A restore keeps the history
+   * that its backup had and skips the revisions after it, so the read is at the first skipped revision if that is later.
+   */
   async checkCompacted(machine: Machine, seen: number): Promise<void> {
     const revision = Math.max(seen, (machine.store.skipped.after(0).at(-1)?.from ?? 0) + 1);
     const range = pb.RangeRequest.create({ ...EVERYTHING, revision, countOnly: true });
@@ -76,7 +81,8 @@ export class MembershipChecker {
 
   async #writeAndRead(machine: Machine): Promise<void> {
     const { machines, random, time } = this.#cluster;
-    const [key, revisionBefore] = [`k${++this.#count}`, this.#revision];
+    const key = `k${++this.#count}`;
+    const revisionBefore = this.#revision;
     const put = pb.PutRequest.create({ key: utf8(key), value: random.bytes(100) });
     const { clusterId = 0n, revision = 0 } = (await machine.channel.unary(pb.KV.methods.put, put, { timeoutMs: TIMEOUT_MS })).header ?? {};
     if (this.mustBeDown) throw new Violation('membership', `${machine.name} acknowledged a write although the cluster had to wait`);
@@ -84,7 +90,9 @@ export class MembershipChecker {
       throw new Violation('membership', `two clusters: ${machine.name} acknowledged a write under another cluster ID`);
     if (revision <= revisionBefore)
       throw new Violation('membership', `${machine.name} assigned revision ${revision} after ${revisionBefore} had been acknowledged`);
-    [this.#clusterId, this.#expectsSuccessor, this.#revision] = [clusterId, false, Math.max(this.#revision, revision)];
+    this.#clusterId = clusterId;
+    this.#expectsSuccessor = false;
+    this.#revision = Math.max(this.#revision, revision);
     this.#acknowledged.push(key);
     this.#longestPauseMs = Math.max(this.#longestPauseMs, time.monotonicMs() - this.#lastWriteMs);
     this.#lastWriteMs = time.monotonicMs();
@@ -114,6 +122,7 @@ export class MembershipChecker {
     throw new Violation('liveness', `the voters are not ${desired.map(({ name }) => name).join()} after ${limitMs / 1000} s`);
   }
 
+  /** Returns the member IDs, or undefined if the cluster has not converged yet. Throws a Violation if a write is lost. */
   async #verify(desired: readonly Machine[]): Promise<Map<Machine, bigint> | undefined> {
     const ids = new Map<Machine, bigint>();
     const options = { timeoutMs: TIMEOUT_MS };

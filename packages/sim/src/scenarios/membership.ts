@@ -17,11 +17,14 @@ const EPISODES_PER_RUN = 4;
 const FAULT_PHASE_MS = 10_000;
 /** Long enough for any process that wrongly acts on its own to have done so. */
 const GRACE_MS = 9000;
-/** The same, if each of the process's surveys has to wait for a timeout. */
+/** Like `GRACE_MS`, for a process whose every survey of its peers has to wait for a timeout. */
 const SILENCE_MS = 20_000;
 /** Two shipping intervals, after which the backup has every write. */
 const BACKUP_LAG_MS = 11_000;
-/** A recovery waits for as long as a cluster that is idle, but alive, may leave its backup alone, and again after a power loss. */
+/**
+ * Before it restores, a recovery waits for as long as a live but idle cluster may leave its backup untouched. A power loss
+ * restarts that wait.
+ */
 const IDLE_BACKUP_MS = 2 * 60_000;
 /** The longest election timeout, and the time until a client writes again. */
 const MAX_PAUSE_MS = 2 * serverDefaults.electionMs + 1000;
@@ -30,8 +33,10 @@ interface Context {
   readonly cluster: World;
   /** Draws the script. Unlike the cluster's generator, it does not depend on timing, so a seed keeps its episodes. */
   readonly random: Random;
+  /** Plays Kubernetes: it starts and terminates the processes, and delivers the members file. */
   readonly orchestrator: Orchestrator;
   readonly checker: MembershipChecker;
+  /** The client whose history is checked for linearizability. */
   readonly witness: ScenarioWitness;
   /** The members when the episode began. */
   readonly members: readonly Machine[];

@@ -54,6 +54,7 @@ export async function orderScenario(world: World, _seed: number, witness: Scenar
   await Promise.all([client.close(), ...writers.map(({ kv }) => kv.close())]);
 }
 
+/** The faults, of which each round has one: a failure of members, lost proposals, changes to roles, and NOSPACE alarms. */
 const MISHAPS: readonly ((world: World, leader: Machine, round: number) => Promise<unknown>)[] = [
   injectFault,
   // The followers lose some of the proposals that they forward, and submit those again to the next leader.
@@ -83,7 +84,9 @@ const MISHAPS: readonly ((world: World, leader: Machine, round: number) => Promi
 ];
 
 async function enableAuth(world: World): Promise<void> {
-  const [leader, { operator, user }, { methods }] = [await untilLeader(world), world, pb.Auth];
+  const leader = await untilLeader(world);
+  const { operator, user } = world;
+  const { methods } = pb.Auth;
   await operator.unary(leader, methods.userAdd, pb.AuthUserAddRequest.create(ROOT));
   await operator.unary(leader, methods.userGrantRole, { user: ROOT.name, role: 'root' });
   await operator.unary(leader, methods.authEnable, {});
@@ -91,10 +94,15 @@ async function enableAuth(world: World): Promise<void> {
   await untilHealthy(world);
 }
 
+/**
+ * Returns a client on one of the routes. A `slow link` delays the calls in order. A `proxy` delays each call independently, so
+ * that calls overtake each other, and a `balancer` also sends each to a random member.
+ */
 function connect(world: World, route: (typeof ROUTES)[number], requestTimeoutMs: number): ReturnType<typeof createClient> {
   const { machines, operator, random, time } = world;
   const first = random.below(machines.length);
   const jitterMs = (): number => (random.chance(0.02) ? MAX_DELAY_MS : 3) * random.float();
+  // The time at which the slow link has passed on all calls so far.
   let freeMs = 0;
   const queueMs = (): number => (freeMs = Math.max(freeMs, time.monotonicMs()) + 30 * random.float()) - time.monotonicMs();
   const channelTo = (index: string): Channel => {
@@ -118,7 +126,7 @@ interface Call {
 
 const KINDS = ['set', 'set', 'set', 'set', 'set', 'expiring set', 'set keeping its TTL', 'delete', 'setMany', 'transaction'] as const;
 
-/** Each write stores the number of its call. */
+/** An application that writes one key. Each write stores the number of its call, so `check` can find the calls in the key's history. */
 class Writer {
   readonly kv: Store;
   readonly #world: World;
@@ -148,7 +156,10 @@ class Writer {
   }
 
   async #call(call: Call): Promise<void> {
-    const [{ kv }, { random }, key, value] = [this, this.#world, this.#key, String(this.#calls.push(call) - 1)];
+    const { kv } = this;
+    const { random } = this.#world;
+    const key = this.#key;
+    const value = String(this.#calls.push(call) - 1);
     const cancellation = new AbortController();
     if (random.chance(0.05)) this.#world.later(30 * random.float(), () => cancellation.abort());
     const { signal } = cancellation;
@@ -175,8 +186,12 @@ class Writer {
       throw new Violation('order', `call ${number} of ${this.#key} (${calls[number]?.kind}, ${calls[number]?.outcome}) ${problem}`);
     };
     if (!calls.some(({ outcome }) => outcome === 'applied')) throw new Violation('liveness', `no write of ${this.#key} has resolved`);
+    // The number of the last put in the history so far, whether the key still exists, and whether that put had a TTL.
     let [last, exists, mayExpire] = [-1, false, false];
-    /** Checks the calls between the last put and the put of call `next`. */
+    /**
+     * Checks the calls between the last put and the put of call `next`, none of which has left a put. Such a call may have
+     * resolved only if it is a delete and the key is gone. If the key is gone, one of those calls or its TTL must explain that.
+     */
     const checkBetween = (next: number): void => {
       const between = range(next - last - 1).map((i) => last + 1 + i);
       for (const number of between)

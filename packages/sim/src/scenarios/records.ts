@@ -39,6 +39,7 @@ export async function recordsScenario(world: World): Promise<void> {
   for (const version of [2, 3]) {
     const leader = await untilLeader(world);
     let isOver = false;
+    // Half of the writers still run the previous version. Two migrators compete, possibly after one that has given up.
     const writing = Promise.all(range(WRITERS).map((i) => run.work(version - (i % 2), () => isOver)));
     const migrating = run.abandon(version).then(() => Promise.all([run.migrate(version), run.migrate(version)]));
     const fault = world.sleep(400 * world.random.float()).then(() => injectFault(world, leader));
@@ -49,11 +50,12 @@ export async function recordsScenario(world: World): Promise<void> {
   await run.check();
 }
 
+/** The processes of the scenario, each of which is one method with its own connection, and what they have recorded for `check`. */
 class Run {
   readonly #world: World;
   readonly #isEtcd: boolean;
   readonly #reads: PageRead[] = [];
-  /** For each stamp, how often its write may have been applied. */
+  /** Each written record has a unique stamp. For each stamp, this lists how often its write may have been applied: 0, 1 or either. */
   readonly #outcomes = new Map<number, readonly number[]>();
   #stamps = 0;
 
@@ -93,6 +95,7 @@ class Run {
     }
   }
 
+  /** Runs a migration in a process that is cut off after `lifeMs`. Resolves to its error, or to undefined if it has finished. */
   async #migrateFor(version: number, lifeMs: number): Promise<KvError | undefined> {
     const { kv, client } = this.#connect();
     const migrating = peopleOf(kv, version)
@@ -182,6 +185,7 @@ class Run {
         tx.set(id, { ...person, email: b?.email ?? person.email }, { ttl: 'keep' });
         tx.set(other, { ...second, email: a?.email ?? second.email });
       });
+    // Each choice is a call, and the records that it writes if it is applied.
     const [write, written] = pick<readonly [() => Promise<unknown>, readonly Person[]]>(random, [
       [() => people.set(id, person), [person]],
       [() => people.set(id, person, { ttl }), [person]],

@@ -2,7 +2,7 @@
 // crash, while members fail and an operator deletes keys and revokes leases. After each round, the faults end, and then:
 //
 // 1. A key exists exactly if a service has it registered, and has the latest value of one that does.
-// 2. Nothing changes while registrations are only renewed, or when a displaced one is released.
+// 2. Nothing changes while registrations are only renewed, or when one is released whose key a successor has taken.
 //
 // At the end, the history must show that only the first write of a service has ever replaced the value of another.
 import { fromUtf8 } from '@distrokv/base';
@@ -67,7 +67,9 @@ class Service {
   #updates = 0;
 
   constructor(world: World, name: string) {
-    [this.#world, this.#name, this.#process] = [world, name, startProcess(world)];
+    this.#world = world;
+    this.#name = name;
+    this.#process = startProcess(world);
     this.key = pick(world.random, KEYS);
     this.values = [`${name}:0`];
   }
@@ -77,6 +79,11 @@ class Service {
     this.registration = await register(this.#process.kv, this.key, `${this.#name}:0`, { ttl: `${TTL_MS}ms` }).catch(ignoreKvError);
   }
 
+  /**
+   * Takes a few steps. In each, the service updates its value or leaves, while it is paused, loses its network, or has its key
+   * deleted or its lease revoked. Now and then it is killed instead. Its `gate` holds back or drops all of its timers and
+   * messages.
+   */
   async act(operator: Client): Promise<void> {
     const { random, machines } = this.#world;
     const { gate, net } = this.#process;
@@ -138,7 +145,7 @@ class Service {
   }
 }
 
-/** Returns the number of keys. */
+/** Checks rules 1 and 2 at the top of this file, and returns the number of keys that exist. */
 async function checkSettled(world: World, client: Client, registered: readonly Service[]): Promise<number> {
   const read = async (): Promise<{ key: string; value: string; modRevision: number }[]> =>
     (await client.get(PREFIX, { prefix: true })).kvs.map(({ key, value, modRevision }) => ({
@@ -161,6 +168,7 @@ async function checkSettled(world: World, client: Client, registered: readonly S
   return pairs.length;
 }
 
+/** Checks that a service that has already written never replaces the value of another. The history is read up to a marker key. */
 async function checkHistory(client: Client): Promise<void> {
   await client.put(END_KEY, '');
   const owners = new Map<string, string | undefined>();
@@ -170,7 +178,8 @@ async function checkHistory(client: Client): Promise<void> {
       const pair = kv as mvccpb.KeyValue;
       const key = fromUtf8(pair.key);
       if (key === END_KEY) return;
-      const [owner, writer] = [owners.get(key), type === mvccpb.EventType.PUT ? fromUtf8(pair.value).split(':')[0] : undefined];
+      const owner = owners.get(key);
+      const writer = type === mvccpb.EventType.PUT ? fromUtf8(pair.value).split(':')[0] : undefined;
       owners.set(key, writer);
       if (writer === undefined) continue;
       if (writers.has(writer) && (owner ?? writer) !== writer)

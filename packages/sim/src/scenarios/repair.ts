@@ -63,6 +63,7 @@ async function loseValues(world: World, machine: Machine): Promise<void> {
     throw new Violation('repair', `the history before revision ${revision} has changed, but does not count as compacted`);
   await machine.channel.unary(pb.Maintenance.methods.hashKV, { revision: 0 });
 
+  // A lost key that is put again must not be deleted by the lease or the TTL that it had before.
   for (const key of lost) await put(world, machine, key);
   await machine.channel.unary(pb.Lease.methods.leaseRevoke, { id });
   await world.sleep(TTL_MS + 2000);
@@ -103,6 +104,7 @@ async function runOutOfSpace(world: World, machine: Machine): Promise<void> {
   await channel.unary(defragment, {});
   const { dbSize } = await channel.unary(status, {});
   const liveBytes = (await readAll(machine)).kvs.reduce((sum, { value }) => sum + value.length, 0);
+  // A defragmentation rewrites a value file only if at least a sixteenth of it is garbage.
   if (dbSize > (liveBytes * 16) / 15 + OVERHEAD_BYTES)
     throw new Violation('space', `after defrag, ${liveBytes} bytes of values take ${dbSize} bytes`);
   for (const raised of (await channel.unary(alarm, pb.AlarmRequest.create({}))).alarms)

@@ -32,7 +32,8 @@
 // - order.ts: no write to a key is applied after a later one, whatever delays, repeats or abandons it.
 // - thresholds.ts: writes keep their order and leases live, whichever paths the drawn sizes and times select.
 //
-// The world checks Raft's invariants and every fail-stop, a witness checks linearizability, and at the end each member's derived state is checked.
+// The world checks Raft's invariants and every fail-stop. A *witness*, which is a client that reads and writes beside the
+// scenario, has its history checked for linearizability. At the end, each member's derived state is checked.
 import { seededRandom } from '@distrokv/base';
 import { checkIndexes } from '../checkers/settled.ts';
 import type { Evidence, EvidenceKind } from '../evidence.ts';
@@ -203,7 +204,10 @@ export interface ScenarioReport {
   readonly evidence: Readonly<Evidence>;
 }
 
-/** Returns the scenario that a seed includes. About four out of every ten seeds have one. */
+/**
+ * Returns the scenario that a seed includes. About four out of every ten seeds have one. The modulus of a line sets how often its
+ * scenario runs, and the first line that matches wins.
+ */
 export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 64) return 'copies';
   if (seed % 100 === 58) return 'registrations';

@@ -1,4 +1,5 @@
-// The linearizability check of a scenario: beside its faults, and again after a recovery.
+// The linearizability check of a scenario. A *witness* is a client that reads and writes a few keys of its own, and has its
+// history checked (workload/witness.ts). It runs beside the scenario's faults, and again after a recovery.
 import { Balancer } from '../workload/balancer.ts';
 import { Witness } from '../workload/witness.ts';
 import { untilHealthy } from '../world/health.ts';
@@ -52,6 +53,7 @@ export class ScenarioWitness {
 
   async #run(): Promise<void> {
     const world = this.#world;
+    // `start` may be called before the scenario has added its machines.
     await world.sleep(1);
     using balancer = new Balancer(world, world.machines);
     const endMs = world.time.monotonicMs() + MAX_DURATION_MS;

@@ -1,8 +1,8 @@
-// The sweep of careless loads (method-table.ts). The seed selects a load, which a tenant runs against a member with
-// little memory. A quiet tenant must see no failure and little added latency, the member must keep to its budgets, and it
-// must hold nothing for the tenant once that has gone.
+// The sweep of careless loads (method-table.ts). A load is the most expensive way in which a tenant may use some methods. The
+// seed selects one, which a tenant runs against a member with little memory. A quiet tenant must see no failure and little added
+// latency, the member must keep to its budgets, and it must hold nothing for the tenant once that has gone.
 //
-// Computation takes no simulated time, so only the benchmark shows how that is shared.
+// Computation takes no simulated time, so only the benchmark shows how the CPU is shared.
 import { type CallOptions, type Channel, GrpcError } from '@distrokv/grpc';
 import { quotapb, usage } from '@distrokv/proto';
 import { LEAST_MEMORY_BYTES } from '@distrokv/server';
@@ -33,7 +33,7 @@ const SMALL_BATCH_BYTES = 64 << 10;
 
 export async function sweepScenario(world: World, seed: number): Promise<void> {
   const { random, machines, operator } = world;
-  // Both consecutive seeds and every fiftieth enumerate the loads.
+  // A campaign runs this scenario for every fiftieth seed, and `--scenario` for consecutive seeds. Both reach every load.
   const load = LOADS[((seed % 50) + Math.floor(seed / 50)) % LOADS.length] as Load;
   const size = pick(random, [1, 3]);
   while (machines.length < size)
@@ -63,6 +63,8 @@ export async function sweepScenario(world: World, seed: number): Promise<void> {
   await Promise.all(machines.map(beside));
   await host.stop();
   checkProgress(quiet.steps, QUIET_BOUND_MS, `beside the load ${load.name}`);
+  // The load must have called every method for which the table names it. The load `denied` has the methods that no tenant may
+  // call.
   for (const path of pathsOf(load)) {
     if (!host.called.has(path)) throw new Violation('liveness', `the load ${load.name} never called ${path}`);
     if (load === denied && host.allowed.has(path)) throw new Violation('liveness', `a tenant may call ${path}, so it needs a load`);
@@ -74,7 +76,7 @@ export async function sweepScenario(world: World, seed: number): Promise<void> {
 async function checkMemory({ operator }: World, machine: Machine, load: Load, expected: 'within its budget' | 'empty'): Promise<void> {
   const { parts } = await operator.unary(machine, usage.Usage.methods.memory, {});
   for (const { name, bytes, limitBytes } of parts.filter((part) => CLIENT_PARTS.includes(part.name))) {
-    // The witness of the scenario may have a call in flight.
+    // The client of the scenario's linearizability check may have a small call in flight.
     const maxBytes = expected === 'empty' ? 1024 : allowedBytes(name, limitBytes);
     if (bytes > maxBytes)
       throw new Violation(
@@ -92,6 +94,7 @@ function allowedBytes(part: string, limitBytes: number): number {
   return limitBytes + (part === 'events' ? SIZE.calls * SMALL_BATCH_BYTES : 0);
 }
 
+/** Runs a load against one simulated machine, and records which methods it calls. */
 class SimulatedHost implements LoadHost {
   readonly name = 'careless';
   readonly size = SIZE;

@@ -1,6 +1,7 @@
-// The scenario for isolation between tenants. On a healthy cluster, a careless tenant runs each of its habits in
-// turn and then all at once. A quiet tenant must see no failure, and little more latency than it has alone. Then root
-// also adds and removes users. The quiet tenant must still see no failure, and a revoked watch must end at once.
+// The scenario for isolation between tenants. On a healthy cluster, a careless tenant runs each of its habits, which are ways to
+// overuse a shared resource, in turn and then all at once. A quiet tenant must see no failure, and little more latency than it
+// has alone. Then root also adds and removes users. The quiet tenant must still see no failure, and a revoked watch must end at
+// once.
 //
 // Computation takes no simulated time, so latency comes only from waiting in a queue, behind a barrier or for a disk.
 import type { Channel } from '@distrokv/grpc';
@@ -24,7 +25,7 @@ const ALONE_MS = 1000;
 const MEMTABLE_BYTES = 16 << 20;
 /** The bound on the quiet tenant's latency, as a multiple of its highest latency alone. A write may wait for a sync in progress. */
 const SLOWDOWN = 4;
-/** Each change to a user has the writes that were in flight proposed again. */
+/** The bound while users change. It is higher, because each change makes the members propose the writes in flight again. */
 const BOUND_BESIDE_CHANGES_MS = 1000;
 const GUESTS = 4;
 const REVOCATION_MS = 200;

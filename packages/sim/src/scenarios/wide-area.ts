@@ -23,7 +23,9 @@ const BURST_MS = 2500;
 export async function wideAreaScenario(world: World, seed: number): Promise<void> {
   const { random } = world;
   const roundTripMs = ROUND_TRIPS_MS[seed % ROUND_TRIPS_MS.length] as number;
-  const [size, bytesPerSecond, loss] = [pick(random, [3, 5]), pick(random, [125_000, 250_000]), pick(random, [0, 0.01])];
+  const size = pick(random, [3, 5]);
+  const bytesPerSecond = pick(random, [125_000, 250_000]);
+  const loss = pick(random, [0, 0.01]);
   const heartbeatMs = Math.max(100, roundTripMs);
   const machines = range(size).map(() => world.addMachine(size, SIZES, { heartbeatMs, electionMs: 10 * heartbeatMs }));
   world.trace.note('network', `round trips of up to ${roundTripMs} ms, ${bytesPerSecond} bytes/s, ${100 * loss}% loss`);
@@ -46,6 +48,7 @@ export async function wideAreaScenario(world: World, seed: number): Promise<void
 
   const patienceMs = PATIENCE_HEARTBEATS * heartbeatMs;
   {
+    // Until the end of this block, it is a violation if the leader loses its leadership.
     using majority = new ConnectedMajority(world, leader);
     const read = ({ name, channel }: Machine): Promise<void> =>
       majority.expectServed(`a read on ${name}`, patienceMs, channel.unary(pb.KV.methods.range, pb.RangeRequest.create({ key: KEY })));
@@ -56,7 +59,8 @@ export async function wideAreaScenario(world: World, seed: number): Promise<void
     for (let round = 0; round < 3; round++)
       await Promise.all(live.flatMap((machine) => [read(machine), put(machine, KEY, 100, patienceMs)]));
 
-    // A follower's burst crosses two links in turn.
+    // Two large puts together fill a link for `BURST_MS`. From a follower they cross two links in turn, so they get twice the
+    // time.
     for (const origin of [leader, pick(random, live)]) {
       let isOver = false;
       const bytes = (bytesPerSecond * BURST_MS) / 1000 / 2;

@@ -1,4 +1,5 @@
-// Runs one cell of the sweep: some calls of one row, and one failure at one of their requests, on a new cluster.
+// Runs one cell of the sweep on a new cluster. A *row* tells how to make one call of the typed API (row.ts). A cell makes `count`
+// such calls at once, lets one failure strike at one of their requests, and then checks their outcomes and effects (checks.ts).
 import { Violation } from '../violation.ts';
 import { range } from '../random-choice.ts';
 import { World } from '../world/world.ts';
@@ -58,6 +59,7 @@ async function play(site: Site, cell: Cell): Promise<readonly string[]> {
   failure?.configure?.(site);
   await site.start(row.needsRoot && 'root');
   link.isEtcd = site.bypass.isEtcd = cell.isEtcd;
+  // Prepare the row without any failure. An earlier write opens the store's write session, unless the row wants that tested too.
   const scene = sceneOf(site, cell);
   if (!row.isCold) await site.kv.set('warm', '');
   const call = await row.prepare(scene);
@@ -65,6 +67,8 @@ async function play(site: Site, cell: Cell): Promise<readonly string[]> {
   const revision = (await site.root.get(APP)).header?.revision ?? 0;
   const strike = await failure?.arrange(site);
 
+  // `link` carries the requests of the store under test, and runs the failure at request number `at`. No request has the number
+  // -1.
   let struckMs: number | undefined;
   link.arm(strike === undefined ? -1 : at, async (request) => {
     const error = await strike?.(request).catch((cause: unknown) => world.spawn(() => Promise.reject(cause as Error)));
@@ -72,7 +76,8 @@ async function play(site: Site, cell: Cell): Promise<readonly string[]> {
     return error;
   });
   const calls: CallRecord[] = [];
-  let [unfinished, requests] = [count, link.requests];
+  let unfinished = count;
+  let requests = link.requests;
   for (const i of range(count)) {
     const end = (error: unknown): void => {
       calls[i] = { error, endMs: nowMs() };
@@ -93,6 +98,7 @@ async function play(site: Site, cell: Cell): Promise<readonly string[]> {
     () => `${unfinished} calls did not end after the failure`,
   );
   if (calls.some(({ error }) => error !== undefined)) await world.sleep(LATE_MS);
+  // After a restore, the link leads to a second cluster, and the calls may have had effects in both.
   const clusters = row.discardsHistory ? [] : [...new Set([world, link.cluster])];
   const changes = await Promise.all(clusters.map((cluster) => site.changesAfter(revision, cluster)));
   const wrong = calls.find(({ error }) => error instanceof Violation);

@@ -1,4 +1,8 @@
 // What must hold in every cell of the sweep, once its calls have ended and their effects are known.
+//
+// A cell makes some calls of one *row* (a call of the typed API), while one failure strikes. The failure's *topic* lists the
+// errors that the guide documents for it. The checks cover each call's error and duration, the effects that a watch has seen, and
+// the number of requests.
 import { messageOf } from '@distrokv/base';
 import { KvError } from '@distrokv/kv';
 import { KEY_EXPIRY_LEASE } from '@distrokv/proto';
@@ -57,8 +61,12 @@ function fail(detail: string): never {
 function checkError({ row, isEtcd, failure }: Setting, i: number, error: unknown): void {
   if (error === undefined) return;
   if (!(error instanceof KvError)) fail(`call ${i} threw something other than a KvError: ${messageOf(error)}`);
-  const [name, topic] = [error.reason ?? error.code, failure?.topic];
+  const name = error.reason ?? error.code;
+  const topic = failure?.topic;
+  // A call may reject with its own errors and with those of the failure. Background work must outlast a failure that is not
+  // final.
   const allowed: ErrorName[] = [...(row.errors ?? []), ...(row.kind !== 'background' || topic?.isFinal ? (topic?.errors ?? []) : [])];
+  // Only a numbered write on DistroKV can recover a lost response.
   if (topic?.losesResponses && row.kind === 'write' && (isEtcd || row.isUnnumbered)) allowed.push('unknown-outcome', 'unreachable');
   if (allowed.includes('conflict')) allowed.push('contended');
   if (!allowed.includes(name)) fail(`call ${i} rejected with ${name}: ${error.message}`);
@@ -75,18 +83,25 @@ function checkTime({ row, failure, requestsAlone }: Setting, i: number, elapsedM
   if (elapsedMs > limitMs) fail(`call ${i} ended ${Math.round(elapsedMs)} ms after the failure, and the limit is ${limitMs}`);
 }
 
+/** Bounds the number of requests: a multiple of what the calls make without a failure, plus their polls and their retries. */
 function checkWork({ row, failure, requestsAlone }: Setting, { calls, requests, struckMs = Infinity }: Observed): void {
   // Transactions on one key queue up in their process. The store takes an unknown outcome for an outage and releases that
   // queue, after which each transaction backs off on its own.
   const isQueueReleased =
     row.errors?.includes('conflict') && calls.some(({ error }) => (error as KvError | undefined)?.code === 'unknown-outcome');
   const isOutage = failure?.heal !== undefined || isQueueReleased;
+  // During an outage each call backs off by itself, unless the calls wait in one line. Otherwise, the retries of one call must
+  // do.
   const retriers = failure === undefined ? 0 : isOutage && !row.isOrdered ? calls.length : 1;
   const polls = calls.reduce((sum, { endMs }) => sum + Math.ceil(Math.max(0, endMs - struckMs) / (row.pollMs ?? Infinity)), 0);
   const limit = calls.length * MAX_OVERHEAD * requestsAlone + polls + retriers * MAX_RETRIES * (failure?.members ?? 1);
   if (requests > limit) fail(`${calls.length} calls made ${requests} requests, and the limit is ${limit}`);
 }
 
+/**
+ * Compares the effects with the outcomes: a call that succeeded must have had its effect, and one that was definitely rejected
+ * must not. A row reports the calls that took effect, or only their number, or nothing. In the last case, any change counts.
+ */
 function checkEffects(row: Row, { calls, changes: byCluster }: Observed): void {
   const changes = byCluster.flat();
   const succeeded = calls.flatMap(({ error }, i) => (error === undefined ? [i] : []));
@@ -102,7 +117,7 @@ function checkEffects(row: Row, { calls, changes: byCluster }: Observed): void {
   else if (row.kind !== 'background') {
     // The key of a waiter for a lock comes and goes with its lease.
     const onLeases = new Set(changes.filter(({ lease }) => lease !== 0n && lease !== KEY_EXPIRY_LEASE).map(({ key }) => key));
-    // So does the key by which a migrator shows that it is alive.
+    // The key by which a migrator shows that it is alive is no effect either.
     const lasting = changes.find(({ key }) => !(row.takesLeases && onLeases.has(key)) && !key.includes('.index/running/'));
     if (lasting !== undefined && (row.kind === 'read' || possible.length === 0))
       fail(`${lasting.key} was changed, although no call may have had an effect`);

@@ -1,4 +1,7 @@
 // The rows for pages, and for the calls that an indexed space implements itself.
+//
+// A row tells the sweep how to make one call, and how to judge it. space-rows.ts explains one in full. `kv` is the store that
+// meets the failure, `other` one that does not, and `mark(i)` a text that only call `i` writes.
 import {
   type Index,
   type IndexSums,

@@ -1,4 +1,7 @@
 // The rows for the calls of a queue, and for each way in which a worker can end a job.
+//
+// A row tells the sweep how to make one call, and how to judge it. space-rows.ts explains one in full. `kv` is the store that
+// meets the failure, `other` one that does not, and `mark(i)` a text that only call `i` writes.
 import {
   type Job,
   KvError,
@@ -59,6 +62,7 @@ const STATES = {
 
 type State = 'absent' | 'waiting' | 'delayed' | 'running' | 'dead' | 'deadInGroup' | 'grouped' | 'paused' | 'scheduled';
 
+/** Returns a row whose call finds the queue in `state`. */
 function on(
   state: State,
   kind: Row['kind'],
@@ -81,7 +85,10 @@ function send(variant: string, state: State, options: QueueSendOptions, more: Pa
   });
 }
 
-/** One worker gets a job for each call, and a call ends when the queue is empty or the worker has ended. */
+/**
+ * Returns a row for one worker, which gets a job for each call. All calls end together, when the queue is empty or the worker has
+ * ended. `handler` gets the job, the number of times that it has started, and a function that sends its follow-up.
+ */
 function work(
   variant: string,
   handler: (job: Job, runs: number, replace: () => Promise<unknown>) => unknown,
@@ -132,7 +139,10 @@ function work(
   };
 }
 
-/** Returns the starts that neither repeat nor directly follow the previous one of their group. */
+/**
+ * Returns the starts that neither repeat nor directly follow the previous one of their group. Job `i` is in the group `i %
+ * GROUPS`, so the next job of that group is `i + GROUPS`.
+ */
 function startsOutOfTurn(starts: readonly number[]): number[] {
   const latest = range(GROUPS).map((group) => group - GROUPS);
   return starts.filter((i) => {

@@ -1,4 +1,7 @@
 // The rows for `register` and its handle.
+//
+// A row tells the sweep how to make one call, and how to judge it. space-rows.ts explains one in full. `kv` is the store that
+// meets the failure, `other` one that does not, and `mark(i)` a text that only call `i` writes.
 import { type KvError, type Registration, register } from '@distrokv/kv';
 import { range } from '../random-choice.ts';
 import { APP, type Row, type RowsOf, type Scene, mark, marksUnder, persist } from './row.ts';
@@ -35,6 +38,8 @@ export const REGISTRATION_ROWS: RowsOf<Registration<string> & { register: typeof
         const throwIfFinal = (error: KvError): void => {
           if (['closed', 'stopped', 'permission-denied'].includes(error.reason ?? error.code)) throw error;
         };
+        // Each call waits until the registration has written its key again. After 30 polls, the calls share one probe for a final
+        // failure.
         return async (i) => {
           for (let polls = 0; (await persist(sleep, () => other.get(keyOf(i)))) !== 'up'; await sleep(POLL_MS))
             if (++polls > 30) await (probe ??= kv.get(APP).catch(throwIfFinal));

@@ -57,7 +57,7 @@ export interface Row {
   readonly isInvisible?: true;
   /** Whether the call discards the history, from which the sweep would read its effects. It must check them itself. */
   readonly discardsHistory?: true;
-  /** Whether a lost response is not recovered, even with write sessions. */
+  /** Whether the write has no number in a write session, so that its outcome is unknown after a lost response, even on DistroKV. */
   readonly isUnnumbered?: true;
   /** Whether a call that fails may have queued for a lock. That is no effect, because the key ends with its lease. */
   readonly takesLeases?: true;
@@ -87,7 +87,10 @@ export type RowsOf<T, Local extends keyof T = never> = {
 /** The value that call number `i` writes. */
 export const mark = (i: number): string => `#${i};`;
 
-/** Returns the calls whose marks were written to keys that start with `prefix`. A value may have kept those before it. */
+/**
+ * Returns the calls whose marks were written to keys that start with `prefix`, in the order of the writes. If a value extends the
+ * previous one, as after an update that appends, only the marks in the added part count.
+ */
 export function marksUnder(prefix: string): (changes: readonly Change[]) => number[] {
   return (changes) => {
     const values = changes.flatMap(({ key, value }) => (key.startsWith(APP + prefix) && value !== undefined ? [value] : []));

@@ -16,11 +16,15 @@ export const TIMEOUT_MS = 5000;
 const SIZES = { memtableBytes: 1 << 20, segmentBytes: 256 << 10 };
 const END_KEY = `${APP}~end`;
 
+/**
+ * Clients reach the cluster through a `Link`, which counts their requests and lets a failure strike at one of them. The
+ * constructor adds the machines, and `start` starts them and opens the store under test.
+ */
 export class Site {
   readonly world: World;
-  /** The way of the store under test. */
+  /** The link of the store under test, on which the failures strike. */
   readonly link: Link;
-  /** The way of everything else, which never fails by itself. */
+  /** The link of all other clients, which never fails by itself. */
   readonly bypass: Link;
   /** Cancels the calls under test. */
   readonly cancellation: AbortController = new AbortController();
@@ -55,6 +59,7 @@ export class Site {
     return defined(this.#started, 'a started site').root;
   }
 
+  /** Creates a client, which `close` closes. On a link to an embedded member, it gets the options of an embedded store's client. */
   client(link: Link, user: typeof USER | 'root'): Client {
     const { machines, operator } = this.world;
     const { embeddedIn } = link;

@@ -1,4 +1,7 @@
 // The rows for the calls that a store adds to a space: locks, elections, semaphores, `once`, rate limits, snapshots and `close`.
+//
+// A row tells the sweep how to make one call, and how to judge it. space-rows.ts explains one in full. `kv` is the store that
+// meets the failure, `other` one that does not, and `mark(i)` a text that only call `i` writes.
 import { KvError, type Lead, type Lock, type LockOptions, type Space, type Store } from '@distrokv/kv';
 import { Violation } from '../violation.ts';
 import { APP, type Row, type RowsOf, type Scene, counterAt, expect, mark, marksUnder } from './row.ts';
@@ -26,7 +29,7 @@ function hold(acquire: (kv: Store, options: LockOptions) => Promise<Lock>, size:
   };
 }
 
-/** Another process holds it, so each call ends with `busy`, or with an error within `wait` and a timeout. */
+/** Another process holds the lock or the only slot, so each call must end with `busy`, or with an error within `wait` and a timeout. */
 function tryFor(acquire: (kv: Store, options: LockOptions) => Promise<Lock>): Row {
   return {
     variant: 'with a limit on its wait',
@@ -36,12 +39,13 @@ function tryFor(acquire: (kv: Store, options: LockOptions) => Promise<Lock>): Ro
     timeouts: 1.3,
     async prepare({ kv, other, call }) {
       const held = await acquire(other, {});
+      // An acquisition that succeeds fails this check, because a lock never equals a number.
       return async () => expect(await acquire(kv, { ttl: TTL, wait: '1s', ...call }), held.fence);
     },
   };
 }
 
-/** With a cost other than 1, it reads before it writes. */
+/** Returns a row that spends `cost` of a rate limit. With a cost other than 1, the call reads before it writes. */
 function spend(cost: number): Row {
   return {
     kind: 'write',
@@ -77,7 +81,9 @@ export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue' | 'sync'> =
       errors: ['lost'],
       takesLeases: true,
       async prepare({ kv, call, mayRollBack }) {
-        let [runs, doubts] = [0, Number(mayRollBack)];
+        // The job may run once, and once more for each doubt: a restore, or a call that has failed after running it.
+        let runs = 0;
+        let doubts = Number(mayRollBack);
         return async () => {
           let hasRun = false;
           const job = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 // The sweep of calls against failures. Every call of the typed API (the tables of rows) meets every failure (`failures.ts`)
 // at each of its requests, alone and as one of 100 at once, on DistroKV and on a server with only the etcd API.
 //
+// A *row* tells how to make one call, and a *cell* is one run of a row with one failure at one request.
 // A run without a failure finds the requests, so the sweep follows the code. `checks.ts` has what must hold in each cell.
 import { messageOf } from '@distrokv/base';
 import { hashOf, range } from '../random-choice.ts';
@@ -55,6 +56,10 @@ const maySelect = ({ prefix = '' }: SweepOptions, start: string): boolean => sta
 
 type Run = ReturnType<typeof runner>;
 
+/**
+ * Yields the cells of one row on one server: those without a failure, and then each failure at each request. `alone` is the run
+ * of one call without a failure.
+ */
 async function* sweepRow(
   options: SweepOptions,
   row: Row,
@@ -80,7 +85,10 @@ async function* sweepRow(
   }
 }
 
-/** etcd has no numbers to drop. The requests of background work are small, and the refusal for size is only injected. */
+/**
+ * Returns whether a kind of failure applies to a row. A call without a signal cannot be cancelled. On etcd, writes have no
+ * numbers that a proxy could drop. Background work makes only small requests, which no real member would refuse for their size.
+ */
 function canMeet(row: Row, isEtcd: boolean, topic: Topic): boolean {
   if (topic === TOPICS.cancelled) return !row.isUncancellable;
   return !(topic === TOPICS.proxy && isEtcd) && !(topic === TOPICS.size && row.kind === 'background');

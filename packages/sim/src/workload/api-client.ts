@@ -32,6 +32,7 @@ const DEFINITE_ERROR_CODES = ['invalid-argument', 'out-of-range', 'not-found'];
 const DEFINITE_ERRORS = /^etcdserver: (lease already exists|quota exceeded)/;
 /** A healthy member never fails an authorized call with these codes. */
 const UNEXPECTED_CODES = ['unknown', 'internal', 'unimplemented', 'permission-denied'];
+/** The calls that require root under authentication. */
 const ROOT_CALLS: readonly Call['kind'][] = ['compact', 'quota', 'quota-list'];
 /** The time that the client takes to read one message of a stream. */
 const READ_MS = 2;
@@ -45,6 +46,7 @@ export class ApiClient {
   #revision = 1;
   #valueCount = 0;
 
+  /** `kind` starts the client's name in traces: `a` for a scripted client, `l` for a lock or election client, `op` for the operator. */
   constructor(index: number, world: World, history: ApiHistory, kind: 'a' | 'l' | 'op' = 'a') {
     this.name = `${kind}${index + 1}`;
     this.#world = world;
@@ -84,6 +86,7 @@ export class ApiClient {
     return entry;
   }
 
+  /** Draws the call of an action from the action's seed, and from the revisions that the client has seen by now. */
   #draw({ seed, what }: ApiAction): Call {
     const random = seededRandom(seed);
     const value = (): string => `${++this.#valueCount % 10}.${this.name}.${this.#valueCount}`;

@@ -27,6 +27,7 @@ export interface ApiPlan {
   };
 }
 
+/** Returns undefined if the plan has no such clients. It has them in one seed out of five, and whenever a feature needs them. */
 export function drawApi(random: Random, durationMs: number, features: readonly FeatureName[]): ApiPlan | undefined {
   const has = (feature: FeatureName): boolean => features.includes(feature);
   if (random.chance(0.8) && !has('ttl') && !has('quotas') && !has('sdk')) return undefined;

@@ -6,7 +6,10 @@ import { MachineClock, processTimers } from '../world/machine-time.ts';
 import type { Caller } from './caller.ts';
 import { MemberChannel } from './member-channel.ts';
 
-/** The timers of the returned `env` pause and die with the caller's process. */
+/**
+ * The timers of the returned `env` pause and die with the caller's process, because they fire through its gate. The endpoints
+ * only identify the machines: each channel is a `MemberChannel`, which records the calls for the checkers.
+ */
 export function connectApplication(caller: Caller, seed: number): { readonly client: Client; readonly env: Env } {
   const {
     machines,

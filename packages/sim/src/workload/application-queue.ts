@@ -19,6 +19,7 @@ export interface QueueUser {
   readonly timers: Timers;
 }
 
+/** One application's use of the queue. It outlives the application's processes, so each method takes the current one as `user`. */
 export class ApplicationQueue {
   readonly #random: Random;
   readonly #log: CoordinationLog;

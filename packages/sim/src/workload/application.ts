@@ -40,6 +40,7 @@ const TXN_JITTER_MS = 150;
 
 /** One run of the application's process, from its start until it is killed or restarted. */
 interface Incarnation {
+  /** Every timer and response of the process passes through this gate, which holds it back during a pause and drops it after a kill. */
   readonly gate: EventGate;
   readonly client: Client;
   readonly store: Store;
@@ -50,6 +51,10 @@ interface Incarnation {
   openCalls: number;
 }
 
+/**
+ * Runs one script through any number of incarnations, and reports every grant and increment to the `CoordinationLog`. After the
+ * faults, application-shutdown.ts drives it through the other public methods.
+ */
 export class Application {
   readonly #name: string;
   readonly #index: number;
@@ -60,7 +65,10 @@ export class Application {
   readonly #script: ApplicationScript;
   readonly #queue: ApplicationQueue;
   readonly #incarnations: Incarnation[] = [];
-  /** The most recently acquired lock, slot or job, until a lock or slot is released. */
+  /**
+   * The most recently acquired lock, slot or job, until a lock or slot is released. `proof` is the key, or the prefix of the wait
+   * queue, by which the checker finds its true owner.
+   */
   #holding: { readonly proof: string; readonly held: Claim } | undefined;
   /** Set while the last write before a pause or crash is sent, so that this write arrives seconds later. */
   #delaysNextCall = false;
@@ -250,6 +258,7 @@ export class Application {
     }
   }
 
+  /** Sends a guarded write that arrives seconds later, by when the process may have lost what it held. */
   async #sendDelayedWrite(): Promise<void> {
     if (!this.#holding) return;
     const { proof, held } = this.#holding;
@@ -301,6 +310,7 @@ export class Application {
     return store.set(`${GUARDED}${this.#random.below(2)}`, grantId(proof, held.fence), { holding: held });
   }
 
+  /** Counts a call as open until it settles, and reports an unexpected error. */
   #track(call: Promise<unknown>): void {
     const incarnation = this.#current;
     incarnation.openCalls++;

@@ -41,9 +41,12 @@ export class BackupWriter {
     }
   }
 
+  /** Adds a role, deletes a key or puts one. A delete that finds no key has changed nothing, and is not recorded. */
   async #write({ channel }: Machine): Promise<void> {
     const { random, time } = this.#cluster;
-    const [startMs, id, roll] = [time.wallMs(), `${this.#name}-${++this.#count}`, random.float()];
+    const startMs = time.wallMs();
+    const id = `${this.#name}-${++this.#count}`;
+    const roll = random.float();
     const key = utf8(`k${random.below(8)}`);
     // Long values make the store large enough for value files, which a base backup must then include.
     const value = utf8(this.#count % 3 === 0 ? id.padEnd(LONG_VALUE_BYTES, '.') : id);

@@ -6,9 +6,9 @@ import { ignoreStatus } from '../world/session.ts';
 import type { World } from '../world/world.ts';
 
 const POLL_MS = 1;
-/** Members steer a client with this user agent. */
+/** An unhealthy member steers a client with this user agent to the other members, by asking it to reconnect. */
 export const GO_CLIENT = 'grpc-go/1.81.0';
-/** Members leave a client with this user agent alone. */
+/** Members do not steer a client with this user agent. */
 export const RUST_CLIENT = 'tonic/0.14.2';
 
 export class Balancer implements Disposable {
@@ -26,6 +26,7 @@ export class Balancer implements Disposable {
     this.#channels = [...this.#machines.keys()];
   }
 
+  /** Runs `send` on the next connected member. The wait for a connection counts toward `timeoutMs`. */
   async call<T>(timeoutMs: number, send: (channel: Channel, options: CallOptions, machine: Machine) => Promise<T>): Promise<T> {
     const { time } = this.#world;
     const deadlineMs = time.monotonicMs() + timeoutMs;

@@ -9,7 +9,7 @@ import type { World } from '../world/world.ts';
 const MAX_BURST_CALLS = 400;
 const EVENTS_DEADLINE_MS = 120_000;
 
-/** Returns text that does not compress. */
+/** Returns text that hardly compresses. Each character is one of the 64 in ASCII from `0` on. */
 export function randomText(random: Random, length: number): string {
   return fromUtf8(random.bytes(length).map((byte) => 48 + (byte & 63)));
 }
@@ -67,6 +67,7 @@ export class BurstWriter {
     );
   }
 
+  /** Makes one call. About one in twenty is a delete, and as many go through `setMany`. */
   #write(length: number): Promise<unknown> {
     const roll = this.#world.random.below(20);
     // The delete of an absent key has no event.

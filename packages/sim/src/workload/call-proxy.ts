@@ -14,7 +14,9 @@ export function callProxy(world: World, upstreams: readonly Channel[], delayMs: 
       const expire = (): void => reject(new GrpcError('deadline-exceeded', 'the deadline has passed'));
       const timer = timeoutMs === undefined ? undefined : world.time.timers.after(timeoutMs, expire);
       signal?.addEventListener('abort', cancel);
+      // To the client, the request is sent as soon as the proxy has it.
       sequence?.onSent?.(true);
+      // The upstream call gets neither the client's signal nor its timeout, so it goes on after the client has given up.
       world.later(delayMs(), () => {
         void pick(world.random, upstreams)
           .unary(method, request, { metadata, timeoutMs: 20_000 })

@@ -8,8 +8,9 @@ import type { World } from '../world/world.ts';
 export interface Caller {
   readonly name: string;
   readonly world: World;
+  /** Receives every call, for the API checkers. */
   readonly history: ApiHistory;
-  /** The gate of the calling process. */
+  /** Every response reaches the calling process through this gate, which queues it during a pause and drops it after a kill. */
   readonly gate: EventGate;
   /** Draws a delay for the request, in addition to the usual network latency. */
   readonly extraDelayMs: (call: Call) => number;

@@ -10,12 +10,12 @@ import { ignoreStatus } from '../world/session.ts';
 import type { World } from '../world/world.ts';
 import { type Send, Tenant, TenantWatch } from './tenant.ts';
 
+/** The ways in which the tenant overuses a shared resource. */
 export const HABITS = ['flood', 'sorted-lists', 'mass-expiry', 'large-key', 'leases', 'watches', 'outdated-password'] as const;
 export type Habit = (typeof HABITS)[number];
 
 const KEY_TTL_MS = 1000;
 const LEASE_TTL = 3;
-/** Above the lease IDs of the other clients. */
 /** Above the lease IDs of the applications. */
 const FIRST_LEASE = 100_000_000;
 const WATCH_MS = 1000;

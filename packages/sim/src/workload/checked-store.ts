@@ -6,8 +6,13 @@ import { type Store, storeOn } from '@distrokv/kv';
 /** The deadline of a `close` without a timeout is at least this far away. */
 const MIN_DEADLINE_MS = 30_000;
 
+/**
+ * Returns a store whose `set` counts the writes that began before `close` and have not ended. It calls `violate` if the store
+ * closes its client while there are any, unless the deadline of `close` has passed.
+ */
 export function checkedStore(client: Client, env: Env, violate: (what: string) => void): Store {
   let unfinished = 0;
+  // It is infinite until `close` is called. A `close` with a timeout of its own is not checked.
   let deadlineMs = Infinity;
   const disconnect = (): Promise<void> => {
     if (unfinished > 0 && env.clock.monotonicMs() < deadlineMs) violate(`close abandoned ${unfinished} accepted writes`);

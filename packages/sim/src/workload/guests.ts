@@ -29,6 +29,7 @@ export interface RevokedWatch {
   readonly watch: Pick<TenantWatch, 'machine' | 'revision' | 'ending' | 'close'>;
 }
 
+/** A guest is such a short-lived user, and `host` is the tenant whose keys it watches. */
 export class Guests {
   /** These watches stay open until `close`. */
   readonly revoked: RevokedWatch[] = [];
@@ -53,8 +54,11 @@ export class Guests {
   }
 
   async #visit(guest: Tenant, machines: readonly Machine[]): Promise<void> {
-    const [world, random] = [this.#world, this.#random];
-    const [watched, administered] = [pick(random, machines), pick(random, machines)];
+    const world = this.#world;
+    const random = this.#random;
+    // The guest watches on one member, and root makes its changes on another, or on the same.
+    const watched = pick(random, machines);
+    const administered = pick(random, machines);
     await guest.add(world, administered);
     if (random.chance(0.3))
       await world.operator.unary(administered, userChangePassword, pb.AuthUserChangePasswordRequest.create(guest.credentials));

@@ -9,7 +9,8 @@ export function withLargeValues(random: Random, script: Script): Script {
   return script.map((action) => {
     const { operation } = action;
     if (operation.kind !== 'step' || operation.step.kind !== 'put' || !random.chance(CHANCE)) return action;
-    // Random digits keep the value from being compressed.
+    // Random digits keep the value from being compressed. A word is a 32-bit number in base 36, which has at most 7 digits.
+    // Traces omit the text between « and ».
     const words = random.between(1000, MAX_LARGE_VALUE_BYTES) / 7;
     const value = `${operation.step.value}«${Array.from({ length: words }, () => random.uint32().toString(36)).join('')}»`;
     return { ...action, operation: { ...operation, step: { ...operation.step, value } } };

@@ -14,6 +14,7 @@ const TIMEOUT_MS = 1000;
 const READ_KEY: Operation = { kind: 'step', step: { kind: 'range', key: KEY, end: undefined, limit: 0 }, serializable: false };
 
 export interface LeaseExpiryOptions {
+  /** How long the client waits before it puts the key. */
   readonly comesMs: number;
   readonly ttlSeconds: number;
 }

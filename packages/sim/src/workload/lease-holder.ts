@@ -11,7 +11,7 @@ import { Balancer, GO_CLIENT, RUST_CLIENT } from './balancer.ts';
 
 /** The Go client waits this long before it opens another stream. */
 const REOPEN_MS = 500;
-/** The other members have connected by then, and the client uses one of them. */
+/** How long the client waits for its preferred member. After that, it uses one of the others. */
 const CONNECT_MS = 200;
 const TIMEOUT_MS = 30_000;
 
@@ -28,6 +28,7 @@ export class LeaseHolder implements Disposable {
     const others = world.machines.filter((machine) => machine !== preferred);
     this.#world = world;
     this.#ttl = leaseTtlSeconds;
+    // With `hasleader`, the Go client asks a member to end the stream when it has no leader.
     this.#metadata = leaseClient === 'go' ? { hasleader: 'true' } : {};
     this.#preferred = preferred.connect({ userAgent });
     this.#others = new Balancer(world, others, userAgent);

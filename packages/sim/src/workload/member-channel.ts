@@ -15,6 +15,7 @@ import { RenewalStream, ClientWatchStream } from './member-streams.ts';
 const CONNECT_TIMEOUT_MS = 4500;
 const DEFAULT_TIMEOUT_MS = 5000;
 
+/** The kind of each call that the API model knows, by its gRPC path. */
 const KINDS = new Map(Object.entries(UNARY_METHODS).map(([kind, { path }]) => [path, kind]));
 /** A delayed call still reaches its member after the caller has given up. */
 const DELIVERY_TIMEOUT_MS = 15_000;
@@ -29,10 +30,15 @@ function matchesUncounted(answer: pb.RangeResponse): (reply: Reply) => boolean {
     canonicalJson({ ...reply.response, count: answer.count }) === canonicalJson(answer);
 }
 
+/**
+ * Stands in for an application's connection to one member, and sends its calls on the machine's own channel. Results reach the
+ * application through `caller.gate`, which holds them back while its process is paused, and drops them once it is dead.
+ */
 export class MemberChannel implements Channel {
   readonly target: string;
   readonly #caller: Caller;
   readonly #machine: Machine;
+  /** Set when the client has doubted the connection while the member is paused, and so would not answer a PING. */
   #isSuspect = false;
 
   constructor(target: string, machine: Machine, caller: Caller) {
@@ -42,6 +48,7 @@ export class MemberChannel implements Channel {
   }
 
   async unary<Q, A>(method: Method<Q, A, 'unary'>, request: Q, options: CallOptions = {}): Promise<A> {
+    // The probe is an empty transaction with which the client tests whether the numbers of its writes reach the member.
     const kind = request === NUMBER_PROBE ? undefined : KINDS.get(method.path);
     if (kind === undefined) {
       // The model does not know this call, which may be a login.
@@ -52,6 +59,7 @@ export class MemberChannel implements Channel {
     if (request instanceof NumberedWrite)
       return (await this.call({ kind, request: request.request as unknown } as Call, { ...options, writeId: request.id })) as A;
     const call = { kind, request } as Call;
+    // A grant that leaves the ID to the server gets one here, so that the checkers know the lease and its owner from the request.
     if (call.kind !== 'lease-grant' || call.request.id !== 0n) return (await this.call(call, options)) as A;
     return (await this.call({ ...call, request: { ...call.request, id: this.#caller.newLease() } }, options)) as A;
   }
@@ -67,6 +75,7 @@ export class MemberChannel implements Channel {
       if (gate.isDead) return;
       const entry = history.begin(call, time.monotonicMs());
       trace.note(name, `request to ${this.#machine.name}: ${describeCall(call)}`);
+      // The first of the response, the timeout and the cancellation ends the call. A request that was sent stays on its way.
       const end = (result: CallResult<Response>): void =>
         gate.enter(() => {
           if (entry.outcome) return;

@@ -1,15 +1,24 @@
-// Simulated versions of the two gRPC streams that the client library opens: LeaseKeepAlive and Watch.
+// Simulated versions of the two gRPC streams that the client library opens: LeaseKeepAlive and Watch. `MemberChannel` returns
+// them to a simulated application (the *caller*) in place of real streams.
+//
+// Every event reaches a simulated process through its *gate* (world/event-gate.ts). `gate.enter` runs a callback at once, queues
+// it while the process is paused, or drops it if the process is dead. `gate.onDeath` registers what happens when the process is
+// killed.
 import { type CallOptions, GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Machine } from '../world/machine.ts';
 import type { Caller } from './caller.ts';
 import { PacedStream } from './paced-stream.ts';
 
-/** The keepalive interval. The stream ends if the member is paused or unreachable at one of these checks. */
+/** The interval of the simulated keepalive pings. A watch stream ends if its member is paused or unreachable at one of them. */
 const KEEPALIVE_MS = 15_000;
+/** The simulated time that the client takes to read one watch response. */
 const READ_MS = 0.5;
 
-/** A LeaseKeepAlive stream that performs each renewal as a separate unary call. */
+/**
+ * A LeaseKeepAlive stream that performs each renewal as a separate unary call, which the channel records for the checkers.
+ * `responses` yields their results in order, and ends as soon as no renewal is pending.
+ */
 export class RenewalStream {
   readonly #renew: (request: pb.LeaseKeepAliveRequest) => Promise<object>;
   readonly #pending: Promise<object>[] = [];
@@ -42,10 +51,19 @@ export class RenewalStream {
   }
 }
 
+/**
+ * The client's end of a Watch stream to one member. A `PacedStream` reads the member's responses, and passes each through the
+ * caller's gate into a queue, so a paused application sees them only when it resumes. `responses` yields that queue.
+ *
+ * The stream always ends with an error, which `responses` throws after the queued responses: the member's status if there is one,
+ * and otherwise UNAVAILABLE.
+ */
 export class ClientWatchStream {
+  /** Undefined if the connection was refused. */
   readonly #stream: PacedStream<pb.WatchRequest, pb.WatchResponse> | undefined;
   readonly #received: pb.WatchResponse[] = [];
   #endError: GrpcError | undefined;
+  /** Resolved and replaced whenever a response arrives or the stream ends, which wakes the reader of `responses`. */
   #changed = Promise.withResolvers<void>();
 
   constructor(machine: Machine, caller: Caller, { signal, ...call }: CallOptions) {
@@ -56,6 +74,7 @@ export class ClientWatchStream {
       return;
     }
     signal?.addEventListener('abort', () => this.cancel(), { once: true });
+    // A paused or unreachable member does not end the stream, so only a keepalive ping would tell the client.
     const checkKeepalive = (): void => {
       if (this.#endError) return;
       if (process.gate.isPaused || !caller.canReach(machine)) this.cancel('keepalive ping timed out');
@@ -75,6 +94,7 @@ export class ClientWatchStream {
         }),
       onEnd: (error) => caller.gate.enter(() => this.#end(error ?? 'stream closed by the member')),
     });
+    // The connections of a killed process close, so the member must see this stream end.
     caller.gate.onDeath(() => this.#stream?.close());
   }
 

@@ -20,6 +20,7 @@ export interface PacedStreamOptions<Q, A> {
   readonly onEnd: (error: GrpcError | undefined) => void;
 }
 
+/** The constructor logs in if necessary, opens the stream, and keeps reading it in the background until it ends or is closed. */
 export class PacedStream<Q, A> {
   readonly #options: PacedStreamOptions<Q, A>;
   /** The requests that wait for the login. */

@@ -59,18 +59,23 @@ export interface Machine {
   enter(block: string): void;
 }
 
-/** JSON cannot represent it. */
+/** The result of a step. It has values that JSON cannot represent, which a replay must still return unchanged. */
 const resultOf = (effect: string): unknown[] => [undefined, crc32Pure(utf8(effect)), Number.NaN];
 
 const errorOf = (behavior: Behavior): Error =>
   Object.assign(behavior === 'declined' ? new PermanentError('as planned') : new RangeError('as planned'), { code: behavior });
 
-/** Only the first kind still shows the failure that it stands for. */
+/** Returns what a `catch` throws in place of `cause`. Only the first of the three errors still refers to that cause. */
 const wrap = (cause: unknown, state: number): unknown =>
   [new Error('wrapped', { cause }), new Error('replaced'), new PostponeError('10ms')][state % 3];
 
+/**
+ * Runs a program. Each statement is named after its path in the program, so a step has the same name in every run. `state` is a
+ * hash of all results so far. It is part of each effect, and decides whether an `if` runs its body.
+ */
 export async function interpret(program: Block, machine: Machine): Promise<void> {
   let state = 0;
+  // The indexes of the messages that earlier waits have consumed.
   const taken = new Set<number>();
   const mix = (value: unknown): void =>
     void (state = crc32Pure(utf8(`${state} ${Array.isArray(value) ? value.map(String).join() : String(value)}`)));
@@ -101,11 +106,13 @@ export async function interpret(program: Block, machine: Machine): Promise<void>
   await runBlock(program, '');
 }
 
+/** What the runs of a program have done. An effect is a text of the form `name:state`. */
 export interface Effects {
-  /** Those of `step`, in the order in which they first happened. */
+  /** The effects of the plain steps, in the order in which they first happened. */
   readonly started: Set<string>;
+  /** The `catch` and `finally` blocks that were entered. */
   readonly entered: Set<string>;
-  /** Those of `transaction`, and `dead` at the end if the program has thrown. */
+  /** The effects of the transactions, followed by `dead` if the program has thrown. */
   committed: string;
 }
 
@@ -142,6 +149,7 @@ export interface JobHost {
   readonly onFault: (fault: string) => void;
 }
 
+/** Returns the machine that runs a program as a real job, with the steps of the queue. */
 export function machineOf(job: StepJob, { effects, stored, logKey, work, onMoment, onFault }: JobHost): Machine {
   return {
     async step(kind, name, effect, behavior) {

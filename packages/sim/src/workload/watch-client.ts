@@ -110,6 +110,8 @@ export class WatchClient extends StreamClient<WatchAction, pb.WatchRequest, pb.W
   #resumed(watched: WatchRecord): WatchRecord {
     const { request, responses } = watched;
     const created = responses.find((response) => response.created);
+    // A watch without a start revision began after the revision of its `created` response. A progress notification or a complete
+    // batch of events moves it on, but a fragment does not, because the rest of its revision may be missing.
     let next = request.startRevision > 0 || !created ? request.startRevision : (created.header?.revision ?? 0) + 1;
     for (const { created: isCreated, header, events, fragment } of responses) {
       if (!isCreated && events.length === 0 && header) next = Math.max(next, header.revision + 1);
@@ -136,6 +138,7 @@ export class WatchClient extends StreamClient<WatchAction, pb.WatchRequest, pb.W
       if (response.canceled) this.#onEnded(watched);
       return;
     }
+    // A response with the watch ID -1 is a progress notification for all watches of the stream.
     const targets = this.#active.filter(({ id }) => id !== undefined && (response.watchId === -1 || id === response.watchId));
     for (const watched of targets) watched.responses.push(response);
     const [watched] = targets;

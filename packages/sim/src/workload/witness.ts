@@ -1,4 +1,5 @@
-// Reads and writes registers beside a scenario, and has the linearizability checker judge what it saw.
+// A witness is a client that reads and writes a few registers (keys with unique values) beside a scenario, and has the
+// linearizability checker judge what it saw.
 import { checkRegisters } from '../checkers/registers.ts';
 import { History, type HistoryEntry } from '../history.ts';
 import { Violation } from '../violation.ts';
@@ -48,6 +49,7 @@ export class Witness {
     return added;
   }
 
+  /** A key's version counts its puts, so it cannot exceed the number of puts that may have taken effect. */
   #checkVersions(): void {
     const { operations } = this.#history;
     const puts = new Map<string, number>();

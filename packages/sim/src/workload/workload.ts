@@ -1,4 +1,5 @@
-// All the clients of a plan.
+// All the clients of a plan. `start` runs their scripts during the faults, and `finish` waits for them on the healed cluster. The
+// watch and observe streams stay open until `closeStreams`, so that the checkers can require them to have received everything.
 import type { Observations } from '../checkers/history.ts';
 import type { WatchRecord } from '../api/watch-record.ts';
 import type { Plan } from '../plan.ts';
@@ -33,7 +34,8 @@ export class Workload {
   }
 
   start({ history, api, watches, coordination }: Observations & { readonly watches: WatchRecord[] }): void {
-    const [world, plan] = [this.#world, this.#plan];
+    const world = this.#world;
+    const plan = this.#plan;
     if (plan.roles !== undefined) this.#roles = this.#run(new RoleClient(world, plan.roles), undefined);
     plan.scripts.forEach((script, i) => this.clients.push(this.#run(new Client(i, world, history), script)));
     if (!plan.api) return;
@@ -70,6 +72,7 @@ export class Workload {
     for (const application of this.#applications) application.kill();
   }
 
+  /** Starts a client's script in the background, counts it until it ends, and returns the client. */
   #run<S, C extends { run(script: S): Promise<void> }>(client: C, script: S): C {
     this.#runningScripts++;
     this.#world.spawn(() => client.run(script).then(() => this.#runningScripts--));

@@ -8,6 +8,7 @@ import { ProcessNetwork } from './process-network.ts';
 import type { World } from './world.ts';
 
 export interface ApplicationProcess {
+  /** Pauses or kills the process. All of its timers and socket events pass through this gate, which then queues or drops them. */
   readonly gate: EventGate;
   readonly net: ProcessNetwork;
   readonly clock: MachineClock;

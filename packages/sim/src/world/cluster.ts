@@ -20,7 +20,7 @@ export interface ClusterOptions<Time extends TimeSource = TimeSource> {
   readonly trace?: Trace;
   /** Only a subclass that provides another transport may set this to false. */
   readonly usesGrpc?: boolean;
-  /** The conditions of the direct transport. */
+  /** The latency, loss and duplication of the direct transport, which passes Raft messages between members without gRPC. */
   readonly weather?: NetworkConditions;
   /** The maximum delay of a socket. It applies to each chunk on a connection, so it also limits bandwidth. */
   readonly socketDelayMs?: number;
@@ -30,6 +30,7 @@ export interface ClusterOptions<Time extends TimeSource = TimeSource> {
   readonly iterationMs?: () => number;
 }
 
+/** Owns the machines and the network. It is also the host of their processes, which report to it when they start, send and fail. */
 export class Cluster<Time extends TimeSource = TimeSource> implements ProcessHost {
   readonly time: Time;
   readonly random: Random;
@@ -150,6 +151,7 @@ export class Cluster<Time extends TimeSource = TimeSource> implements ProcessHos
   onFailure(process: MemberProcess, _error: unknown): void {
     const machine = this.hostOf(process);
     if (machine.process === process) machine.crash('killed');
+    // A second server in the same data directory dies alone.
     else process.gate.kill();
   }
 

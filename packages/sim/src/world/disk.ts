@@ -15,7 +15,9 @@ export interface DiskErrorInjection {
 const DATA_FILE = /\.(sst|val|raftlog)$/;
 const SECTOR_BYTES = 512;
 
+/** The process that uses the disk. */
 interface DiskClient {
+  /** Delayed operations complete through the process's gate, which holds them back during a pause and drops them after a kill. */
   gate: EventGate;
   /** If set, the process's disk operations block until this promise resolves. */
   hangsUntil?: Promise<void> | undefined;
@@ -28,6 +30,10 @@ function emptyDisk(random: Random): MemoryFileSystem {
   return new MemoryFileSystem({ random: seededRandom(seed), rules: seed % 5 === 0 ? 'windows' : 'portable' });
 }
 
+/**
+ * Wraps an in-memory file system with hooks that delay and fail its operations. A crash or a takeover gives the next process a
+ * new view of the files, so `fs` changes, and the hooks are installed again.
+ */
 export class MachineDisk {
   readonly #time: TimeSource;
   readonly #random: Random;
@@ -156,8 +162,8 @@ export class MachineDisk {
   }
 
   /**
-   * Flips a bit or misdirects a sector in an SSTable or a Raft log segment. Returns the location, or undefined if no
-   * file is eligible.
+   * Flips a bit or misdirects a sector in an SSTable, a value file or a Raft log segment. Returns the location, or
+   * undefined if no file is eligible.
    *
    * The newest log segment is spared, because corruption in the last records that share an fsync is indistinguishable
    * from a torn write.
@@ -170,7 +176,8 @@ export class MachineDisk {
     if (path === '') return undefined;
     this.isCorrupt = true;
     const position = random.below(end - SECTOR_BYTES);
-    const [from, mask] = [random.below(end - SECTOR_BYTES), 1 << random.below(8)];
+    const from = random.below(end - SECTOR_BYTES);
+    const mask = 1 << random.below(8);
     this.#fs.damage(path, (contents) => {
       if (kind === 'misdirect') contents.copyWithin(position, from, from + SECTOR_BYTES);
       else if (position < contents.length) contents[position] = (contents[position] ?? 0) ^ mask;
@@ -178,6 +185,7 @@ export class MachineDisk {
     return `${path} at ${position}`;
   }
 
+  /** Installs the hooks for faults and latency, on behalf of a new process. */
   #instrument(fs: MemoryFileSystem): MemoryFileSystem {
     fs.onOperation = (operation) => this.#injectFault(operation);
     const user: DiskClient = (this.#user = { gate: new EventGate() });

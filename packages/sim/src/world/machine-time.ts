@@ -75,8 +75,11 @@ export class ProcessClock implements Clock {
 }
 
 /**
- * Creates timers that run at the machine's clock rate and fire through the process's gate. `iterationMs` draws the time
- * until the current event-loop iteration ends. If it returns 0, no timer or message can run in between.
+ * Creates timers that run at the machine's clock rate. They fire through the process's gate, which queues them while the process
+ * is paused and drops them once it is dead.
+ *
+ * `leadMs` returns how long the process has to wait when it yields (see `ProcessClock`). `iterationMs` draws the time until the
+ * current event-loop iteration ends. If it returns 0, no timer or message can run in between.
  */
 export function processTimers(
   time: TimeSource,
@@ -86,6 +89,7 @@ export function processTimers(
   iterationMs = (): number => 0,
 ): Timers {
   const after = (delayMs: number, callback: () => void): Timer => {
+    // A timer that has fired may still wait in the gate of a paused process, and must be cancellable there.
     let isDone = false;
     const run = (): void => {
       if (isDone) return;

@@ -5,6 +5,7 @@ export const MEMBERS_FILE = '/etc/members';
 export const SECRET_FILE = '/etc/secret';
 export const SECRET = 'the secret of this cluster';
 
+/** The contents of a members file: the desired members, and whether they may create a new cluster or recover a lost one. */
 export interface Desired {
   readonly members: readonly Machine[];
   readonly bootstrap: boolean;

@@ -26,12 +26,14 @@ import { setListed } from './members-file.ts';
 import { ignoreStatus } from './session.ts';
 import type { World } from './world.ts';
 
+/** The grace period of a member that is stopped by a `restart` fault. */
 const GRACE_MS = 500;
 /** The retry interval of a fault that destroys data, while the cluster has not bootstrapped yet. */
 const BOOTSTRAP_RETRY_MS = 1000;
 
 export class Nemesis {
   readonly #world: World;
+  /** The functions that end the temporary faults. `healAll` calls each, even if its fault has already ended. */
   readonly #healers: (() => void)[] = [];
   /** The number of injected faults of each kind. */
   readonly counts: Map<FaultKind, number> = new Map();
@@ -257,6 +259,7 @@ export class Nemesis {
     this.#world.later(forMs, heal);
   }
 
+  /** Resolves a fault's target. Without a leader, `LEADER` means the first machine. */
   #machine(index: number): Machine {
     return (index === LEADER ? this.#leader : undefined) ?? (this.#world.machines[Math.max(0, index)] as Machine);
   }

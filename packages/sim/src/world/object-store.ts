@@ -16,6 +16,8 @@ export type StoreFault = (typeof STORE_FAULTS)[number];
 export const BACKUP_RECOVERY_MS = 110_000;
 export const MAX_REPEAT_MS = 10_000;
 const PAGE_OBJECTS = 20;
+/** The name of a part of a base backup ends with its six-digit number. */
+const PART_NAME = /\.\d{6}$/;
 
 export class ObjectStore {
   fault: StoreFault | undefined;
@@ -32,7 +34,10 @@ export class ObjectStore {
     this.#random = random;
   }
 
-  /** Returns a client for one process. A call that the process started before it died may still take effect. */
+  /**
+   * Returns a client for one process. Replies pass through the process's `gate`, which holds them back during a pause and drops
+   * them after a kill. A call that the process started before it died may still take effect.
+   */
   client(gate: EventGate): BackupPlace {
     const call = <T>(work: () => T, transferMs = 0): Promise<T> => this.#call(gate, work, transferMs);
     const namesAfter = (prefix: string, after: string): StoredObject[] =>
@@ -44,7 +49,7 @@ export class ObjectStore {
       title: 's3://simulated',
       put: (name, bytes) => {
         const copy = Uint8Array.from(bytes);
-        const transferMs = /\.\d{6}$/.test(name) ? this.partMs : 0;
+        const transferMs = PART_NAME.test(name) ? this.partMs : 0;
         return call(() => {
           if (this.fault === 'full') throw new Error('bucket quota exceeded');
           this.#objects.set(name, copy);
@@ -90,6 +95,7 @@ export class ObjectStore {
     return name;
   }
 
+  /** Runs `work` after the delay of the request, and settles after that of the reply. A silent target does neither. */
   #call<T>(gate: EventGate, work: () => T, transferMs: number): Promise<T> {
     const { fault } = this;
     const random = this.#random;

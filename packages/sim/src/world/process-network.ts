@@ -1,5 +1,8 @@
 // The network as seen by one simulated server process. A paused process does not read its sockets, so their buffers
 // fill up. It receives its socket events when it resumes, and a dead process never receives them.
+//
+// The process's *gate* (event-gate.ts) does the queuing and dropping, so this file passes every socket event through it. It also
+// injects the faults of a firewall.
 import {
   type ConnectOptions,
   type ListenOptions,
@@ -18,6 +21,7 @@ export interface ProcessNetworkHooks {
   readonly onListen: () => Promise<void>;
 }
 
+/** Wraps the host's network for one process, and closes that process's listeners and sockets when it dies. */
 export class ProcessNetwork implements Network {
   readonly #network: Network;
   readonly #gate: EventGate;
@@ -94,6 +98,7 @@ export class ProcessNetwork implements Network {
     this.#listeners.clear();
   }
 
+  /** Wraps a new socket, and remembers it until it closes, so that it can be destroyed when the process dies. */
   #own(socket: Socket): GatedSocket {
     if (this.#gate.isDead) socket.destroy();
     else this.#sockets.add(socket);
@@ -105,6 +110,7 @@ export class ProcessNetwork implements Network {
     return gated;
   }
 
+  /** Runs `work` and delivers its result through the gate. For a dead process, the promise never settles. */
   #gated<T>(work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#gate.isDead) return;
@@ -116,6 +122,7 @@ export class ProcessNetwork implements Network {
   }
 }
 
+/** A socket whose events pass through the process's gate. While `isSilent`, it sends and delivers nothing. */
 class GatedSocket implements Socket {
   readonly remote: string;
   readonly tls: TlsState | undefined;
@@ -144,6 +151,8 @@ class GatedSocket implements Socket {
     this.#socket.open({
       onData: (bytes) => {
         deliver(() => this.#events?.onData(bytes));
+        // A paused process stops reading, which causes backpressure. Reading resumes with the process, unless it has paused the
+        // socket.
         if (!this.#gate.isPaused) return;
         this.#socket.pause();
         this.#gate.enter(() => this.#isPaused || this.#socket.resume());

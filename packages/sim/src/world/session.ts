@@ -33,6 +33,7 @@ export class Session {
     } catch (error) {
       if (!isInvalidToken(error)) throw error;
     }
+    // There is no valid token, so log in. If that fails, the call itself was never sent, and has definitely not taken effect.
     const running = machine.process?.running;
     const token = await this.#logIn(machine, credentials, timeoutMs).catch((error: unknown) => {
       throw error instanceof GrpcError ? new GrpcError(error.code, error.message, { neverSent: true }) : error;

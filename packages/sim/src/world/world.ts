@@ -22,7 +22,7 @@ import { Session } from './session.ts';
 
 /** How often the checkers see the state of all members, in addition to what messages and responses trigger. */
 export const OBSERVE_INTERVAL_MS = 250;
-/** Half an hour of simulated time, not counting the time during which machines are suspended. */
+/** The most steps of `OBSERVE_INTERVAL_MS` in a run: half an hour of simulated time, not counting the time of `suspend`. */
 const MAX_STEPS = 7200;
 const POLL_MS = 100;
 /** The delay after which the supervisor restarts a process that fail-stopped. */
@@ -46,6 +46,7 @@ interface Run {
   stepMs: number;
 }
 
+/** A test passes its script to `run`, which drives the clock. Violations are collected in `violation`, and are not thrown from there. */
 export class World extends Cluster<SimulatedTime> {
   readonly yields: ForcedYields;
   readonly crashTriggers: CrashTriggers;
@@ -163,6 +164,7 @@ export class World extends Cluster<SimulatedTime> {
   async suspend(ms: number): Promise<void> {
     const machines = this.#run.worlds.flatMap((world) => world.machines);
     for (const machine of machines) machine.disconnect();
+    // `run` takes the whole period as its next step. The usual step is restored once that one has begun.
     this.#run.stepMs = ms;
     const paused = Promise.all(machines.map((machine) => machine.pause(ms)));
     await this.sleep(OBSERVE_INTERVAL_MS + 1);
@@ -270,6 +272,8 @@ export class World extends Cluster<SimulatedTime> {
     }
     this.failStops++;
     this.trace.note(machine.name, `fail-stops: ${messageOf(error)}`);
+    // A fail-stop is justified by a disk fault, by the member's removal, by data that the operator has lost, or by a failure to
+    // join.
     const code = error instanceof ServerError ? error.code : undefined;
     const hasLostState = machine.hasLostState && code === 'lost-data';
     const hasFoundNoCluster = machine.joins !== 'no' && code === 'cannot-join';

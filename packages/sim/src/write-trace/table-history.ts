@@ -16,6 +16,7 @@ export class TableHistory {
   readonly #engine: Engine;
   readonly #fs: MemoryFileSystem;
   readonly #captured: { readonly summaries: readonly TableSummary[]; readonly image: MemoryFileSystem }[] = [];
+  /** The numbers of the live tables at the last capture, to notice a change. */
   #numbers = '';
 
   constructor(engine: Engine, fs: MemoryFileSystem) {

@@ -35,7 +35,9 @@ const IDLE_MS = 300;
 /** The whole trace takes a few simulated seconds. */
 const DEADLINE_MS = 120_000;
 
-const [KEY, VALUE, NEWER_VALUE] = ['greeting', 'hello', 'goodbye'];
+const KEY = 'greeting';
+const VALUE = 'hello';
+const NEWER_VALUE = 'goodbye';
 /** The keys of the puts that fill memtables. Each few of them span `KEY`, so that all SSTables overlap. */
 const OTHER_KEYS = 'apple kiwi green mango cherry guava fig lemon grape olive date honey garlic peach elder ivy'.split(' ');
 
@@ -83,6 +85,7 @@ function idleLeader(world: TappedWorld): Promise<Machine> {
 
 const runningOn = ({ name, process }: Machine): Running => defined(process?.running, `the member on ${name}`);
 
+/** Sends the put to an idle leader, and records each moment of `WriteTrace` in turn: first its replication, and then its storage. */
 class Tracer {
   readonly #world: TappedWorld;
   readonly #history: History;
@@ -197,6 +200,7 @@ class Tracer {
   async #putUntil<T>(what: string, find: () => T | undefined): Promise<T> {
     const { engine } = runningOn(this.#leader).storage;
     for (;;) {
+      // The tables are decoded only while no flush or LSM compaction is in progress.
       await until(
         this.#world,
         what,

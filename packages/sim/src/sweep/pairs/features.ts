@@ -89,10 +89,10 @@ async function addExpiringKeys(setting: Setting): Promise<void> {
   };
   // The keys of a queue are its own, and no job has a TTL.
   await Promise.all([utf8(TOKEN), ...namedKeys.filter((key) => !fromUtf8(key).startsWith(`${APP}queue/`))].map(add));
-  // This one expires at the last moment.
+  // This record expires just before the call.
   await peopleOf(setting).set('guest', `${ERASED}@expired`, { ttl: `${GAP_MS - 100}ms` });
   if (features.includes('a crash') || features.includes('no quorum')) return;
-  // A member that keeps running deletes the keys before any call can meet them.
+  // A running member would delete the expired keys before the call could meet them. So it is paused until the call has arrived.
   site.world.spawn(() => site.leader.pause(GAP_MS));
   await site.world.sleep(GAP_MS - DELIVERY_MS);
 }

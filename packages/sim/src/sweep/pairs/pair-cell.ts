@@ -1,4 +1,6 @@
-// Runs one cell of the sweep of pairs: one call, in one way and with some features, on a new cluster.
+// Runs one cell of the sweep of pairs on a new cluster. A cell makes one call (its *subject*) with some features switched on, in
+// one *way*: connected, embedded, or on a server with only the etcd API. It checks what must hold whatever the call returns, and
+// reports the outcome, which pairs.ts compares with that of the same call without features.
 import { equalBytes, fromUtf8, messageOf, seededRandom } from '@distrokv/base';
 import { keyspb } from '@distrokv/proto';
 import { CommittedLog } from '../../api/committed-log.ts';
@@ -80,6 +82,7 @@ async function play(site: Site, cell: PairCell, report: PairReport): Promise<voi
   const log = (world.committed = new CommittedLog({ order: () => 0, nowMs }));
   const setting = await setUp(site, cell);
 
+  // Prepare the call, and then let each feature take its last step, such as a crash.
   link.isEtcd = bypass.isEtcd = way === 'on etcd';
   link.requests.length = 0;
   const call = await subject.prepare(site);
@@ -90,6 +93,7 @@ async function play(site: Site, cell: PairCell, report: PairReport): Promise<voi
   for (const name of features) await FEATURES[name].begin?.(setting);
 
   link.requests.length = 0;
+  // Make the call, and record its keys, paths and outcome.
   link.onRequest = (request) => collectKeys(request, report.namedKeys);
   const startMs = nowMs();
   let record: CallRecord | undefined;
@@ -111,6 +115,7 @@ async function play(site: Site, cell: PairCell, report: PairReport): Promise<voi
   world.yields.stop();
   if (ended.error === undefined && report.paths.has(keyspb.Keys.methods.continuePurge.path) && subject.row) await checkErased(site);
 
+  // Let late effects arrive, and then check the call, each feature and the members' indexes.
   await world.sleep(ended.error === undefined ? SETTLE_MS : LATE_MS);
   if (subject.row !== undefined) await checkRow(subject.row, cell, setting, { call: ended, startMs, revision });
   await site.kv.close({ timeout: '1s' });
@@ -127,7 +132,10 @@ function collectKeys(message: unknown, keys: Uint8Array[], field = ''): void {
   } else if (typeof message === 'object') for (const [name, value] of Object.entries(message ?? {})) collectKeys(value, keys, name);
 }
 
-/** A read that needs no request names no key, so the store also reads one that has expired, at the moment of the call. */
+/**
+ * Reads an expired key at the moment of the call. The other expired keys are those that the call names in its requests, so this
+ * covers the reads that the store answers without a request.
+ */
 async function expectExpired({ kv }: Site): Promise<void> {
   const value = await kv.get(TOKEN).catch((error: unknown) => void errorNameOf(error));
   if (value !== undefined) throw new Violation('sweep', 'the store returned a key that expired more than a second ago');
@@ -149,7 +157,7 @@ async function checkRow(
   { call, startMs, revision }: { readonly call: CallRecord; readonly startMs: number; readonly revision: number },
 ): Promise<void> {
   const all = row.discardsHistory ? [] : await site.changesAfter(revision, site.world);
-  // Each expired key was written and deleted first.
+  // The put and the deletion of each expired key are no effects of the call, so the first two changes of such a key are dropped.
   const pending = expiredKeys.flatMap((key) => [fromUtf8(key), fromUtf8(key)]);
   const changes = all.filter(({ key }) => !pending.includes(key) || pending.splice(pending.indexOf(key), 1).length === 0);
   const failure = features.includes('no quorum') ? FAILURES['no leader'] : undefined;

@@ -2,6 +2,7 @@
 // tried with it, so every subject (`subjects.ts`) runs with sets of features (`features.ts`).
 //
 // The oracle is the call itself: with any features, and in any way, it must do what it does connected and without them.
+// A *way* is connected, embedded or on etcd, and the *plain cell* is that run without features.
 // `mayReject` has the documented exceptions, and `pair-cell.ts` checks what must hold in every cell.
 import { hashOf } from '../../random-choice.ts';
 import { FEATURE_NAMES, type FeatureName } from './features.ts';
@@ -19,6 +20,7 @@ export interface PairResult extends Combination, PairReport {
 }
 
 const OUTAGES: readonly FeatureName[] = ['no quorum', 'a crash'];
+/** The features under which the cluster stays available. */
 const STEADY = FEATURE_NAMES.filter((name) => !OUTAGES.includes(name));
 
 /** Few cells in which a call still meets every feature, and runs in every way. */

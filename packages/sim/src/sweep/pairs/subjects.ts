@@ -56,6 +56,7 @@ function ofRow([name, row]: readonly [string, Row]): Subject {
 /** The fields of responses that tell which keys exist. */
 const CONTENTS = new Set(['key', 'value', 'count', 'deleted', 'found', 'succeeded']);
 
+/** Lists the fields of a response that are in `CONTENTS`. The lease ID at the end of a lock's key varies, so it is masked. */
 function contentsOf(message: unknown, field = ''): string[] {
   if (message instanceof Uint8Array) return CONTENTS.has(field) ? [`${field} ${fromUtf8(message).replace(/\/\w{8,}$/, '/LEASE')}`] : [];
   if (typeof message === 'object') return Object.entries(message ?? {}).flatMap(([name, value]) => contentsOf(value, name));
@@ -85,6 +86,10 @@ const isPartial = (response: unknown): boolean => ((response as { readonly next?
 const { authenticate, authEnable, authDisable } = pb.Auth.methods;
 const ONLY_WITH_AUTHENTICATION = [authenticate.path, authEnable.path, authDisable.path];
 
+/**
+ * Returns the subject that sends one request to a method of the server. With the variant `on a record`, the request names
+ * `RECORD`, which may belong to an indexed space. With `serializable`, it reads that record without needing a quorum.
+ */
 function ofRequest({ method, fields }: Pick<MethodRequest, 'method' | 'fields'>, variant: string): Subject {
   const isSerializable = variant === 'serializable';
   return {
@@ -94,7 +99,7 @@ function ofRequest({ method, fields }: Pick<MethodRequest, 'method' | 'fields'>,
     async prepare(site) {
       const { operator, user, yields } = site.world;
       const machine = survivorOf(site);
-      // The table has requests that name these.
+      // Some of `METHOD_REQUESTS` name these users and roles, which may exist already.
       for (const name of ['app', 'idle']) {
         await site.call(pb.Auth.methods.userAdd, pb.AuthUserAddRequest.create({ name })).catch(errorNameOf);
         await site.call(pb.Auth.methods.userChangePassword, pb.AuthUserChangePasswordRequest.create({ name, password: PASSWORD }));
@@ -104,14 +109,15 @@ function ofRequest({ method, fields }: Pick<MethodRequest, 'method' | 'fields'>,
       const newName = (): string => (variant === 'on a record' || isSerializable ? RECORD : `${APP}${names++}`);
       const token = String((await operator.streamOptions(machine)).metadata?.['token'] ?? '');
       const given = await fields({ call: {}, channel: machine.channel, newName, operator: site.root, token });
-      // Without a quorum, a read is refused if its range has a key that has expired.
+      // Without a quorum, a read is refused if its range has a key that has expired. A serializable read is therefore kept to the
+      // record.
       const ownRange = 'prefix' in method.request.create() && { prefix: utf8(RECORD) };
       const request = method.request.create({ ...given, ...(isSerializable && { serializable: true, ...ownRange }) });
       const send = (): Promise<unknown> =>
         operator.call(machine, TIMEOUT_MS, (options) => firstResponse(channelOf(site), method, request, options).catch(asTokenError));
       return async () => {
         let response = await send();
-        // On a busy machine, a page of the service Browse may end early.
+        // With forced yields, a page of the Browse service may end early. The request is then repeated without them.
         for (yields.stop(); isPartial(response);) response = await send();
         if (method.path === authDisable.path) operator.credentials = user.credentials = undefined;
         return contentsOf(response).join(', ');

@@ -1,4 +1,5 @@
-// Why no subject of the sweep of pairs draws a call, a method or a log command with every feature.
+// CI fails if some call, method or log command is not tried with every feature by the sweep of pairs, unless it is listed here.
+// Each entry gives the reason why no call of the sweep produces it.
 
 const AT_A_START = 'A member proposes it by itself when it starts, which it does in every cell, and again in those with a crash.';
 const BY_THE_CLOCK = 'A member proposes it by itself as time passes, in every cell that has a lease or a key with a TTL.';
