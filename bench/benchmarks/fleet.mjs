@@ -19,7 +19,7 @@ import { versionOf } from '../lib/results.mjs';
 import { startRestartableCluster } from './fleet/cluster.mjs';
 import { canCutOff, incidents } from './fleet/incidents.mjs';
 import { percentileCells } from './fleet/percentiles.mjs';
-import { DESCRIPTIONS, GRAY_PHASES, LARGE_STORE_PHASES, PHASES, SLOT_MS, affectedPercent } from './fleet/phases.mjs';
+import { DESCRIPTIONS, GRAY_PHASES, LARGE_STORE_PHASES, affectedPercent } from './fleet/phases.mjs';
 import { preparations } from './fleet/preparations.mjs';
 
 /** Steady load before each phase, so that the previous one has settled. */
@@ -35,7 +35,7 @@ The phases that cut a member off need nft, root and a network namespace of their
 
   unshare --net sh -c 'ip link set lo up && npm run bench -- fleet'`;
 
-const ALL_PHASES = [...Object.keys(PHASES), ...Object.keys(GRAY_PHASES)];
+const ALL_PHASES = [...Object.keys(DESCRIPTIONS), ...Object.keys(GRAY_PHASES)];
 const cutsOff = (phase) => phase.startsWith('cut-');
 
 export const conditions = ({ pods, rate }) =>
@@ -69,7 +69,7 @@ async function runPhases(server, program, settings) {
   await using cleanup = new AsyncDisposableStack();
   const cluster = await startRestartableCluster(settings[server], FLAGS, cleanup);
   const { rate, pods } = settings;
-  const flags = toFlags({ endpoints: cluster.endpoints.join(), certificates: cluster.directory, rate, pods, slot: `${SLOT_MS}ms` });
+  const flags = toFlags({ endpoints: cluster.endpoints.join(), certificates: cluster.directory, rate, pods });
   const client = cleanup.use(startDialog([program, ...flags]));
   const runPhase = async (name, seconds) => {
     client.send(`${name} ${seconds}`);

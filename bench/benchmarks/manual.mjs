@@ -6,26 +6,17 @@ import { MISSED_TARGET, logProgress } from '../lib/report.mjs';
 import { removeResults } from '../lib/results.mjs';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** `fleet` cuts members off only in a network namespace of its own. */
-const ISOLATED = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
 
 /** The benchmarks that the manual shows, with their arguments. */
 export const PARTS = {
-  'control-plane': [],
+  'control-plane': ['--endpoints', 'all'],
   'large-fleet': [],
-  fleet: ['--warmup', '20'],
   restart: [],
-  'control-plane-soak': [],
   memory: [],
-  workloads: ['--warmup', '14', '--seconds', '4', '--only', 'kubernetes,put-4k,get-4k,get-100k,list-aged,fanout,leases,lock'],
-  light: ['--only', 'steady,put-leader,put-follower,idle'],
-  tenants: ['--nice', '19', '--seconds', '3', '--warmup', '8'],
-  honest: [],
   app: ['--only', 'open,rest,blocking,periodic,connect,batching,indexes'],
   queue: ['--only', 'bullmq', '--scenarios', 'backlog,backlog-warm'],
   migration: [],
   large: [],
-  'large-cluster': [],
   breadth: [],
 };
 
@@ -56,8 +47,7 @@ export function run({ only, list: onlyLists }) {
 
 /** Returns whether the benchmark has measured everything, whether or not it met its own targets. */
 function bench(name, args) {
-  const [program, ...rest] = [...(name === 'fleet' ? ISOLATED : []), process.execPath, `${ROOT}bench/main.mjs`, name, ...args];
-  const { status, error } = spawnSync(program, rest, { stdio: 'inherit' });
+  const { status, error } = spawnSync(process.execPath, [`${ROOT}bench/main.mjs`, name, ...args], { stdio: 'inherit' });
   if (error) throw error;
   if (status === null || status > 128)
     throw new UsageError(`${name} was interrupted; name it and the remaining benchmarks in --only to go on`);

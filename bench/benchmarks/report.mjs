@@ -4,7 +4,6 @@ import { flag } from '../lib/options.mjs';
 import { logProgress } from '../lib/report.mjs';
 import { readResults, roundsByRow } from '../lib/results.mjs';
 import { renderReadyPods } from './control-plane/chart.mjs';
-import { renderChart } from './fleet/chart.mjs';
 import { PARTS } from './manual.mjs';
 import { applicationHeadline } from './report/application-headline.mjs';
 import { etcdHeadline } from './report/etcd-headline.mjs';
@@ -12,12 +11,6 @@ import { describeMachines, describeRuns } from './report/runs.mjs';
 
 const PAGES = ['README.md', 'docs/performance.md', 'bench/results/README.md'];
 const CHARTS = {
-  fleet: {
-    block: 'fleet',
-    file: 'docs/pictures/fleet.svg',
-    image: '![The slowest request of DistroKV and of etcd over time, through each incident](../../docs/pictures/fleet.svg)',
-    render: renderChart,
-  },
   'control-plane': {
     block: 'control-plane-overview',
     file: 'docs/pictures/ready-pods.svg',

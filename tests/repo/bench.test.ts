@@ -122,7 +122,7 @@ describe('on Linux', { skip: !isSupported && 'the server benchmarks require Linu
     copyBenchmarks(checkout);
     const read = (file: string): string => fs.readFileSync(path.join(checkout, file), 'utf8');
     bench('report', 0, checkout);
-    assert.doesNotMatch(PAGES.map(read).join(), /The figures are medians|These figures are|fleet\.svg/);
+    assert.doesNotMatch(PAGES.map(read).join(), /The figures are medians|These figures are|ready-pods\.svg/);
 
     bench('migration --save --rounds 1', 0, checkout);
     fs.appendFileSync(path.join(checkout, 'bench/main.mjs'), '\n');

@@ -1,6 +1,6 @@
 // Draws the ready pods over time while a follower's disk hangs, from each server's median round.
 import { formatNumber } from '../../lib/report.mjs';
-import { PLOT, SERIES, drawTick, frame, round, stroke, text } from '../fleet/chart.mjs';
+import { PLOT, SERIES, drawTick, frame, round, stroke, text } from './chart-frame.mjs';
 import { rowOf } from './figures.mjs';
 
 /** The space above the curves, for a line of text about each. */

@@ -2,25 +2,7 @@
 import { serversOf } from '../../lib/comparison.mjs';
 import { medianOf } from '../../lib/statistics.mjs';
 
-/** Maps each phase, in the order of a round, to the lines of its label in the chart. */
-export const PHASES = {
-  capacity: undefined,
-  steady: ['Steady', 'load'],
-  'first-minute': undefined,
-  settled: undefined,
-  cold: undefined,
-  compact: ['History', 'compaction'],
-  stream: ['Streamed', 'lists'],
-  relist: ['Paginated', 'lists'],
-  snapshot: ['Saving a', 'snapshot'],
-  'slow-follower': ['Slow disk:', 'follower'],
-  'slow-leader': ['Slow disk:', 'leader'],
-  'restart-leader': ['Leader', 'restarts'],
-  'kill-leader': ['Leader', 'crashes'],
-  'kill-all': undefined,
-};
-
-/** What happens in each of those phases. Except in `capacity`, requests arrive at a fixed rate. */
+/** What happens in each phase, in the order of a round. Except in `capacity`, requests arrive at a fixed rate. */
 export const DESCRIPTIONS = {
   capacity: 'A burst of 500 callers at full speed',
   steady: 'The first 10 s after the burst',
@@ -54,9 +36,6 @@ export const GRAY_PHASES = {
 /** Returns the median share of requests that failed or took over 250 ms, for each server. */
 export const affectedPercent = (rounds) =>
   serversOf(rounds).map((server) => medianOf(rounds, (round) => (100 * round[server].affected) / round[server].requests));
-
-/** A phase records its slowest request in each time slot of this length. */
-export const SLOT_MS = 250;
 
 /** Whether a phase has rounds, and they compare the two servers. */
 export const hasBothServers = (rounds) => rounds?.[0].distrokv !== undefined && rounds[0].etcd !== undefined;

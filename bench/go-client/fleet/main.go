@@ -14,7 +14,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"math"
 	"math/rand"
 	"os"
 	"path/filepath"
@@ -33,7 +32,6 @@ var (
 	certificates = flag.String("certificates", "", "directory with cert.pem and key.pem")
 	rate         = flag.Int("rate", 400, "requests per second")
 	podCount     = flag.Int("pods", 10000, "pods of 10 kB")
-	slot         = flag.Duration("slot", 250*time.Millisecond, "length of a time slot")
 )
 
 func must[T any](result T, err error) T {
@@ -153,9 +151,6 @@ type phase struct {
 	failures  int
 	// affected counts the requests that failed or took over 250 ms.
 	affected int
-	begin    time.Time
-	// slowest is the longest latency, in milliseconds, of the requests that were due in each time slot.
-	slowest []float64
 }
 
 // measure records a failed request with the time that it took, too.
@@ -167,8 +162,6 @@ func (p *phase) measure(start time.Time, request func(context.Context) error) {
 	defer p.Unlock()
 	latency := time.Since(start).Seconds() * 1000
 	p.latencies = append(p.latencies, latency)
-	i := min(int(start.Sub(p.begin) / *slot), len(p.slowest)-1)
-	p.slowest[i] = max(p.slowest[i], latency)
 	if err != nil {
 		p.failures++
 	}
@@ -218,7 +211,7 @@ func main() {
 		var seconds, jobSeconds float64
 		must(fmt.Sscan(lines.Text(), &name, &seconds))
 		begin := time.Now()
-		p := &phase{begin: begin, slowest: make([]float64, int(math.Ceil(seconds/slot.Seconds())))}
+		p := &phase{}
 		end := begin.Add(time.Duration(seconds * float64(time.Second)))
 		if job := jobs[name]; job != nil {
 			p.pending.Go(func() { job(); jobSeconds = time.Since(begin).Seconds() })
@@ -241,6 +234,6 @@ func main() {
 		slices.Sort(p.latencies)
 		n := len(p.latencies)
 		json.NewEncoder(os.Stdout).Encode(map[string]any{"requests": n, "perSecond": float64(n-p.failures) / seconds, "failures": p.failures, "affected": p.affected,
-			"p50": p.latencies[n/2], "p99": p.latencies[n*99/100], "max": p.latencies[n-1], "jobSeconds": jobSeconds, "slowest": p.slowest})
+			"p50": p.latencies[n/2], "p99": p.latencies[n*99/100], "max": p.latencies[n-1], "jobSeconds": jobSeconds})
 	}
 }
