@@ -1,7 +1,9 @@
-// The writer of an engine without a WAL. The caller has a log of its own, such as the Raft log, and replays whatever
-// was not flushed. The engine only has to guarantee that each *unit*, the writes between two commits, becomes durable
-// entirely or not at all. It does so by freezing memtables between units. A unit that spills across memtables is kept
-// atomic by tree/staged-changes.ts.
+// The writer of an engine without a WAL. The caller has a log of its own, such as the Raft log, and replays whatever was not flushed.
+// The engine only has to guarantee that each *unit*, the writes between two commits, becomes durable entirely or not at all. It does so
+// by freezing memtables between units.
+//
+// A unit that is too large for that may *spill*: when the caller allows it with `spill`, the memtable is frozen in the middle of the
+// unit. tree/staged-changes.ts keeps such a unit atomic.
 import { holdsBytes } from '@distrokv/base';
 import type { FreezeRequest } from './write-group.ts';
 import type { Keyspace, PutParts, UnloggedWriter } from '../engine.ts';
@@ -32,15 +34,17 @@ const ignore = (): void => {};
 export class EngineUnloggedWriter implements UnloggedWriter {
   readonly #options: UnloggedOptions;
   readonly #entry = new PendingEntry();
+  /** Whether a unit is open, which it is from its first write until `commit`. */
   #isOpen = false;
   /** The key and value bytes that the open unit has written since it began or last spilled. */
   #unitBytes = 0;
+  /** The number of range deletes in the open unit. */
   #unitRanges = 0;
   /** The size of the active memtable without the open unit. */
   #bytesBeforeUnit = 0;
   /**
-   * The next write freezes the memtable first. So the unit's last memtable is never empty, and its flush can end the
-   * unit.
+   * Set by `spill`, which leaves the freeze to the next write. That write then goes to the new memtable, so the unit's last memtable is
+   * never empty, and its flush can end the unit.
    */
   #isSpillDue = false;
   #hasSpilled = false;
@@ -149,6 +153,7 @@ export class EngineUnloggedWriter implements UnloggedWriter {
     return request.promise;
   }
 
+  /** Settles the waiting freeze requests. It first freezes a memtable that has entries, if `isDue` is set or a request asks for that. */
   #freezeNow(isDue: boolean): void {
     const { memtables, flusher, walFrom } = this.#options;
     if (memtables.active.entries > 0 && (isDue || this.#freezeRequests.some((request) => request.shouldFreeze))) {

@@ -74,7 +74,7 @@ export class WriteGroup {
     this.#length = batch.moveTo(this.#buffer, this.#length);
   }
 
-  /** Returns whether the group writes to this `caller` keyspace. */
+  /** Returns whether the group writes to the keyspace, which must be one whose versions the caller assigns (`versions: 'caller'`). */
   writesTo(keyspace: KeyspaceState): boolean {
     return this.#highestVersions?.has(keyspace) === true;
   }
