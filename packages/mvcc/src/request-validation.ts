@@ -22,6 +22,7 @@ export function checkRange(request: pb.RangeRequest): void {
 }
 
 export function checkPut(request: pb.PutRequest): void {
+  // The fast path accepts only puts that are valid (fast-path/put.ts).
   if (isBorrowed(request)) return;
   checkSizes(request);
   if (request.ignoreValue && request.value.length > 0) throw new ApiError('value-provided');
@@ -51,6 +52,7 @@ const MAX_PARTS = 4096;
 export function checkTxn(request: pb.TxnRequest, maxOps: number): void {
   if (maxOps > 0 && isBorrowed(request)) return;
   checkTxnParts(request, maxOps);
+  // A transaction without nesting may always have `maxOps` compares, and as many operations in each branch.
   const maxParts = Math.max(MAX_PARTS, 3 * maxOps);
   if (countParts(request) > maxParts)
     throw new ApiError('too-many-operations', { detail: `at most ${maxParts} compares and operations, nested transactions included` });
@@ -73,6 +75,8 @@ export function checkWrite({ txn, changes }: keyspb.WriteRequest, maxOps: number
   if (txn !== undefined) checkTxn(txn, maxOps);
   checkKeyCount(changes.length);
   for (const change of changes) checkChange(change);
+  // The rest rejects a key that is changed twice, by the changes or by the success branch that is applied with them. Most requests
+  // plainly have none.
   if ((txn === undefined || txn.success.length === 0) && (changes.length === 1 || areSurelyDistinct(changes))) return;
   const { puts, deletedKeys, deletedRanges } = checkWrites(txn?.success ?? []);
   for (const change of changes) {
@@ -122,7 +126,7 @@ export function checkQuotaChange(change: NonNullable<quotapb.QuotaCommand['chang
   }
 }
 
-/** Returns whether the operations may contain two writes, and so need the duplicate key check. */
+/** Returns whether the operations may contain two writes, and so need the duplicate key check. A nested transaction alone may have two. */
 function hasMultipleWrites(ops: readonly pb.RequestOp[]): boolean {
   let writes = 0;
   for (const { request } of ops) if (request?.case !== 'requestRange') writes += request?.case === 'requestTxn' ? 2 : 1;

@@ -1,5 +1,12 @@
-// The encoding of commands in the Raft log: the caller and the number of the write, if there are any, then the tag and the
-// request as the command's row encodes it. packages/mvcc/FORMAT.md specifies the bytes.
+// The encoding of commands in the Raft log. packages/mvcc/FORMAT.md specifies the bytes. A command has up to four parts:
+//
+// 1. The caller, which is the user on whose behalf the command runs. A command that has one is called *guarded*.
+// 2. The number of the write (`WriteId`), if the client has numbered it so that it is applied at most once.
+// 3. The tag, which is one byte for the kind of command.
+// 4. The request, encoded with the codec that the command table has for that kind (commands/table.ts).
+//
+// A *borrowed* request is a put or a compare-and-swap that has not been decoded. It is a view of its wire bytes, and is valid only
+// until the next request is parsed (fast-path/borrowed.ts).
 import { EMPTY, VarintReader, copyRange } from '@distrokv/base';
 import { type PipelinePlace, decodeWriteId, encodeWriteId, type keyspb, writeIdLength } from '@distrokv/proto';
 import { CallerReader, encodeCaller } from '../auth/commands.ts';
@@ -48,6 +55,7 @@ export class LogCommand {
     this.#tag = tag;
     if (isBorrowed(request)) this.#body = request.wire;
     else {
+      // The codec leaves its first byte free for the tag. `writeTo` writes the tag itself, so the body starts after that byte.
       const bytes = codec.encode(request, 1);
       this.#body = { bytes, start: 1, end: bytes.length };
       this.command = command;

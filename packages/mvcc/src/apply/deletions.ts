@@ -33,6 +33,7 @@ export class Deletion {
   range: KeyRange;
   /** Receives the revision's remaining changes. Later revisions write their records meanwhile. */
   readonly #history: History;
+  /** The number of changes of this revision that are in the history, which is also the position of the next one. */
   #count: number;
   /** The remaining work, in the order of the revision's events. */
   readonly #parts: (Steps<void> | (() => void))[] = [];
@@ -107,6 +108,10 @@ export class Deletion {
   }
 }
 
+/**
+ * The deletions that are under way. Commands and reads ask it which of them they must wait for. The *runner*, which the store's owner
+ * supplies with `runWith`, drives each deletion in the background.
+ */
 export class Deletions {
   #pending: readonly Deletion[] = [];
   readonly #state: { readonly leases: Leases; readonly quotas: Quotas };
@@ -176,7 +181,10 @@ export class Deletions {
       if (yield* this.#state.leases.hasKeyIn(id, [deletion.range], true)) yield* this.finish([deletion]);
   }
 
-  /** A deletion only frees space, so a put that fits its quotas now would also fit afterward. */
+  /**
+   * Returns whether a put of `bytes` would exceed a prefix quota in which the deletion may free space. A deletion only frees space, so
+   * a put that fits its quotas now would also fit afterward, and need not wait.
+   */
   #needsSpace({ from: key }: KeyRange, bytes: number, deleted: KeyRange): boolean {
     if (bytes === 0) return false;
     for (let quota = this.#state.quotas.find(key, 0, key.length); quota !== undefined; quota = quota.parent)

@@ -21,7 +21,10 @@ import { assert, copyRange, revision } from '@distrokv/base';
 import { RecordHead } from '../storage/record.ts';
 
 const WORD_BYTES = 8;
+/** A right shift by this many bits divides by `WORD_BYTES`. */
+const WORD_SHIFT = 3;
 const SLOTS_PER_BUCKET = 4;
+// The offsets of an entry's fields, in words. The create revision is at offset 0. `LENGTHS` has the key's and the value's length.
 const VERSION = 1;
 const LEASE = 2;
 const LENGTHS = 3;
@@ -47,11 +50,14 @@ export const NOT_CACHED = -1;
 export class KeyMetadataCache {
   readonly #maxBytes: number;
   readonly #initialBytes: number;
+  /** The size of the ring, in words. */
   #words = 0;
+  // These four are views of the same ring. `#halves` addresses it in halves of a word, so its indexes are twice the word offsets.
   #numbers = new Float64Array(0);
   #leases = new BigInt64Array(0);
   #halves = new Int32Array(0);
   #bytes = new Uint8Array(0);
+  /** The hash table. */
   #slots = new Int32Array(0);
   #bucketMask = 0;
   /** The position of the next entry. */
@@ -171,7 +177,8 @@ export class KeyMetadataCache {
   add(bytes: Uint8Array, start: number, end: number, head: RecordHead): void {
     const length = end - start;
     if (length > MAX_KEY_BYTES) return;
-    const position = this.#allocate((HEADER_BYTES + length + WORD_BYTES - 1) >>> 3);
+    // The size of the entry is rounded up to whole words.
+    const position = this.#allocate((HEADER_BYTES + length + WORD_BYTES - 1) >>> WORD_SHIFT);
     const word = position & (this.#words - 1);
     this.write(word, head);
     this.#halves[(word + LENGTHS) * 2] = length;
@@ -214,6 +221,7 @@ export class KeyMetadataCache {
     return oldest;
   }
 
+  /** Returns whether the entry has the key that `loadKey` has last copied to `keyInts`. */
   #hasLoadedKey(word: number, length: number): boolean {
     const halves = this.#halves;
     if (halves[(word + LENGTHS) * 2] !== length) return false;
@@ -243,6 +251,7 @@ const keyBytes = new Uint8Array(keyInts.buffer);
 /** Copies a key to `keyInts`, and returns its hash. */
 function loadKey(bytes: Uint8Array, start: number, end: number): number {
   const length = end - start;
+  // Clear the integer in which the key ends, so that the bytes after the key are zeros.
   keyInts[length >>> 2] = 0;
   if (length === bytes.length) keyBytes.set(bytes);
   else copyRange(bytes, start, end, keyBytes, 0);
@@ -251,6 +260,7 @@ function loadKey(bytes: Uint8Array, start: number, end: number): number {
   return mix(hash);
 }
 
+/** A multiplicative hash step. The factor is a prime close to 2^32 divided by the golden ratio. */
 function mix(bits: number): number {
   const product = Math.imul(bits, 0x9e3779b1);
   return product ^ (product >>> 15);

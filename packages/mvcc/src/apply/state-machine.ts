@@ -28,6 +28,11 @@ const UNAWAITED: ApplyOptions = { nonBlocking: true, isAwaited: false };
 /** These requests are plain data that is identical to its encoding, so their proposer need not decode them again. */
 const REUSABLE: readonly Command['kind'][] = ['put', 'txn', 'write'];
 
+/**
+ * Takes one command at a time through the stages above. The methods `#run`, `#runLoaded`, `#runAuthorized` and `#runAdmitted` form a
+ * chain, in which each runs some stages and then calls the next. A stage may have to wait, so each returns `Work`: either the result,
+ * or the steps that produce it (steps.ts). A `row` is the command's entry in the command table.
+ */
 export class StateMachine {
   /** The highest feature level of any applied command. */
   level: number;
@@ -67,10 +72,12 @@ export class StateMachine {
     const { id } = this.#writeIdReader;
     const { caller } = this.#callerReader;
     const tag = at < end ? data[at] : undefined;
+    // The fast path: a plain put or a compare-and-swap is applied as a view of the log entry, without being decoded.
     if (tag === commands.put.tag && this.#put.read(data, at + 1, end)) return this.#run(commands.put, this.#put, caller, id, options);
     if (tag === commands.txn.tag && this.#swap.read(data, at + 1, end)) return this.#run(commands.txn, this.#swap, caller, id, options);
     const command = proposed !== undefined && REUSABLE.includes(unguarded(proposed).kind) ? proposed : decodeCommand(data, start, end);
-    // These commands may write much more than their own size, and an entry may hold thousands of them.
+    // Any other command may write much more than its own size, and an entry may hold thousands of them. So the engine first gets a
+    // chance to flush what the entry has written so far.
     return afterWait(this.#context.writes.spill(true), () => this.apply(command, options));
   }
 
@@ -107,7 +114,11 @@ export class StateMachine {
     return after(inBatches(row.prefetch(this.#context, request)), () => this.#runLoaded(row, request, caller, id, options));
   }
 
-  /** Whether a space is indexed must not depend on how far this member has come with deleting its definition. */
+  /**
+   * Returns the large deletes in the background that must finish before the command runs. That is all of them if one is deleting the
+   * definition of an indexed space that the command would bypass: whether a space is indexed must not depend on how far this member has
+   * come with that delete.
+   */
   #deletionsAffecting<Q, R>(row: CommandDefinition<Q, R>, request: Q): Deletions['pending'] {
     const { deletions } = this.#context;
     const isBeingDeleted: IndexedLookup = (bytes, start, end) => {
@@ -125,6 +136,7 @@ export class StateMachine {
     id: keyspb.WriteId | undefined,
     options: ApplyOptions,
   ): Work<R> {
+    // Apart from its kind, a command's caller and its write ID each need a feature level of their own.
     this.#raiseLevel(Math.max(row.level, caller === undefined ? LEVEL.first : LEVEL.auth, id === undefined ? LEVEL.first : LEVEL.sessions));
     this.#context.authors.user = caller?.name;
     this.#context.sessions.user = caller?.name ?? '';
@@ -155,6 +167,7 @@ export class StateMachine {
     writeLevel(this.#context.spaces.writer, this.#context.spaces.meta, level);
   }
 
+  /** Makes the key changes of the command, if it has any, into a new revision, and wakes the reads that wait for the command to end. */
   readonly #endRevision = <R>(result: R): R => {
     const { authors, counts, deletions, historyUsage, rateLimits, state, writes } = this.#context;
     if (writes.count > 0) {
@@ -172,7 +185,10 @@ export class StateMachine {
     return result;
   };
 
-  /** See `Store.betweenCommands`. */
+  /**
+   * Waits until no command is partly applied, and no large delete of `keys` is under way. Without `keys`, it waits for all large
+   * deletes. See `Store.betweenCommands`.
+   */
   *betweenCommands(keys: (() => readonly Span[]) | undefined): Steps<void> {
     const { deletions, quotas, writes } = this.#context;
     for (;;) {

@@ -46,7 +46,7 @@ export class Auth {
   #revision: number;
   #byteLength = 0;
   #recordsSum = 0;
-  /** A role with thousands of permissions is costly to encode. */
+  /** Caches the checksum of each record, because a role with thousands of permissions is costly to encode. */
   readonly #checksums = new WeakMap<authpb.User | authpb.Role, number>();
   readonly #listeners: Partial<AuthListener>[] = [];
 
@@ -303,6 +303,7 @@ export class Auth {
     this.#roles.set(name, role);
   }
 
+  /** Adds a record to the total size and checksum, or with a `sign` of -1 subtracts it. `encoded` saves encoding the record again. */
   #count(record: authpb.User | authpb.Role | undefined, sign: 1 | -1, encoded?: Uint8Array): void {
     if (record === undefined) return;
     const isUser = 'roles' in record;

@@ -44,11 +44,13 @@ export class Authors {
   endEntry(): void {
     const last = this.#runs.at(-1)?.last;
     if (last === undefined) return;
+    // A run takes three varints and the name, in which each UTF-16 code unit becomes at most three bytes.
     let maxBytes = 0;
     for (const { user } of this.#runs) maxBytes += 3 * (MAX_VARINT_BYTES + user.length);
     const value = Buffer.allocUnsafe(maxBytes);
     let at = 0;
     for (const run of this.#runs) {
+      // The varints are how far before `last` the run starts, its length minus one, and the length of the name.
       at = writeVarint(value, writeVarint(value, at, last - run.first), run.last - run.first);
       at = writeVarint(value, at, Buffer.byteLength(run.user));
       at += value.write(run.user, at);

@@ -75,6 +75,7 @@ export class CallerCheck {
     if (this.#covering.get(lease)?.writes(key) === false) this.#covering.delete(lease);
   }
 
+  /** Throws if one of the leases has a key that the caller may not write. The ID 0 means no lease. */
   *#scan(ids: readonly bigint[], permissions: UserPermissions | undefined): Steps<void> {
     for (const id of new Set(ids)) {
       if (id !== 0n && (yield* this.#hasKeyIn(id, permissions?.forbidden('write') ?? ALL_KEYS)))
@@ -84,6 +85,10 @@ export class CallerCheck {
     }
   }
 
+  /**
+   * The lease index still lists the keys that a large delete in the background has not reached. So if a key is found while such a
+   * delete is under way, this finishes the deletes that concern the lease, and looks again.
+   */
   *#hasKeyIn(id: bigint, spans: readonly Span[]): Steps<boolean> {
     const isExact = this.#deletions.pending.length === 0;
     const hasKey = yield* this.#leases.hasKeyIn(id, spans, this.nonBlocking);

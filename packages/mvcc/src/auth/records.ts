@@ -25,7 +25,10 @@ export const NO_AUTH: AuthRecords = { enabled: false, revision: FIRST_AUTH_REVIS
 
 /** The name of both the superuser and the role that grants every permission. */
 export const ROOT = 'root';
-/** Exceeds any number of lost changes, so that no token from before a lock is current again. */
+/**
+ * What `lockAuth` adds to the auth revision. It exceeds any number of changes that a repair may have lost, so that no token from before
+ * the lock is current again.
+ */
 const LOCK_REVISION_BUMP = 1_000_000_000;
 
 const STATE_KEY = utf8('auth');
@@ -86,8 +89,9 @@ export function suspendAuth({ writer, meta }: StoreKeyspaces): void {
 }
 
 /**
- * Enables authentication, and replaces all users with a `root` that no password matches. Any of them may be an older
- * version of itself, or may have been deleted. The roles stay, because they grant nothing without a user.
+ * Locks everybody out after a repair: enables authentication, and replaces all users with a `root` that no password matches. No stored
+ * user can be trusted, because its record may be outdated, or its deletion may have been lost. The roles stay, because they grant
+ * nothing without a user.
  */
 export async function lockAuth({ writer, meta }: StoreKeyspaces): Promise<void> {
   const { revision, users } = readAuthRecords(meta);
@@ -109,8 +113,7 @@ export function deleteUser(writer: UnloggedWriter, meta: Keyspace, name: string)
   writer.delete(meta, Buffer.concat([USER_PREFIX, utf8(name)]));
 }
 
-/** Throws `ApiError` if the record is too large; see `writeRecord`. */
-/** Returns the record. */
+/** Returns the encoded record. Throws `ApiError` if it is too large; see `writeRecord`. */
 export function writeRole(writer: UnloggedWriter, meta: Keyspace, role: authpb.Role): Uint8Array {
   const record = authpb.Role.encode(role);
   writeRecord(writer, meta, Buffer.concat([ROLE_PREFIX, role.name]), record);

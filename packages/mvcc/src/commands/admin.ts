@@ -1,4 +1,7 @@
 // The commands that administer a cluster: users and tokens, quotas, alarms, members and formats.
+//
+// Each is a row of the command table, whose fields definition.ts explains. An encoder leaves its first byte free for the tag, so a
+// command without a request encodes as `new Uint8Array(1)`.
 import { concatBytes, quote, revision, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb, quotapb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
@@ -111,7 +114,7 @@ export const adminCommands: {
     apply: ({ cluster, epochs }, member) => {
       const { sum } = cluster;
       cluster.setAttributes(member);
-      // A member that changes nothing asks for a new epoch (storage/epochs.ts).
+      // By publishing its attributes unchanged, a member asks all members to end the current epoch of the history (storage/epochs.ts).
       if (cluster.sum === sum) epochs.endWithEntry();
       return undefined;
     },
@@ -185,7 +188,10 @@ export const adminCommands: {
   },
 };
 
-/** The skipped revisions had other contents elsewhere. Compacting them makes a watcher that resumes there list again. */
+/**
+ * The cluster that this one takes over from had other contents at the skipped revisions. They therefore count as compacted, which makes
+ * a watcher that resumes at one of them list its keys again.
+ */
 function raiseRevision({ state }: ApplyContext, { revision: to }: pb.CompactionRequest): pb.CompactionResponse {
   if (to > MAX_RAISED_REVISION) throw new ApiError('future-revision', { detail: 'the revision can be raised to at most 2^48' });
   if (to > state.revision) state.compactRevision = state.revision = revision(to);
@@ -239,7 +245,7 @@ function* changeQuota(
       if (!quotas.remove(change.value.prefix)) throw new ApiError('quota-not-found', { detail: `prefix ${quote(change.value.prefix)}` });
       break;
     case 'setRateLimit':
-      // Members of level 4 apply this command too, and do not know `limits`.
+      // Members of feature level 4 apply this command too, and do not know `limits`. All members must therefore ignore that field.
       setRateLimit(context, { ...change.value, limits: undefined });
       break;
     case 'removeRateLimit':

@@ -1,7 +1,10 @@
-// Finds the commands that change the definition of an indexed space by hand. proto/src/recipes/index-guard.ts has the rule.
+// Finds the commands that change the definition of an indexed space by hand. An indexed space is a key prefix `NAME/` with secondary
+// indexes, and its definition is the key `NAME.index/state`, which only the client library's migration should write.
+// proto/src/recipes/index-guard.ts has the rule.
 //
-// Older members would apply such a command, so it is refused before it reaches the log, and needs no feature level. A member that
-// has not applied a new definition yet may let its deletion pass. Lookups then reject, and no member lets the definition be put back.
+// Older members would apply such a command, so it is refused before it reaches the log, and needs no feature level. The check is
+// therefore not exact: a member that has not applied a new definition yet may let its deletion pass. The application's index lookups
+// then fail, and no member lets the definition be put back by hand.
 import { quote } from '@distrokv/base';
 import {
   type IndexedLookup,
@@ -24,7 +27,10 @@ export function checkDefinitions(command: Unguarded, lookUp: IndexedLookup): Api
   return name && new ApiError('bypasses-index', { detail: redefinitionAdvice(quote(recordsPrefixOf(name))) });
 }
 
-/** Returns undefined for the commonest commands that touch no definition, so that they allocate nothing. */
+/**
+ * Converts a command to the form that the rule takes. It returns undefined for the commonest commands that touch no definition, so that
+ * they allocate nothing.
+ */
 function asWrite({ kind, request }: Unguarded): Partial<keyspb.WriteRequest> | undefined {
   if (kind === 'put') return putsDefinition(request) ? only({ case: 'requestPut', value: request }) : undefined;
   if (kind === 'txn') return request instanceof BorrowedTxn && !putsDefinition(request.put) ? undefined : { txn: request };

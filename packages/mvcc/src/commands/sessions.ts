@@ -1,5 +1,6 @@
-// The commands of write sessions, and the stage that records the outcome of a numbered write. See
-// sessions/write-sessions.ts.
+// The commands of write sessions, which make a write apply at most once. A client opens a session, and gives each write a number in it
+// (`WriteId`). The session remembers the outcome of such a *numbered* write, so a client that has lost the response can ask for it with
+// `resolve-write`. `applyNumbered` is the stage of the state machine that records the outcome. See sessions/write-sessions.ts.
 import { keyspb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
 import { StoreLimitError } from '../errors.ts';
@@ -10,7 +11,10 @@ import { type ApplyContext, type CommandDefinition, everything, noKeys } from '.
 /** The kind byte of a command that is prefixed with its `WriteId`. */
 export const NUMBERED = 22;
 
-/** Sessions take a bounded amount of space, and a full store must still accept deletes. */
+/**
+ * What the three commands have in common. They count as adding no bytes, because sessions take a bounded amount of space, and a full
+ * store must still accept deletes.
+ */
 const SHARED: Omit<CommandDefinition<unknown, unknown>, 'tag' | 'codec' | 'apply'> = {
   level: LEVEL.sessions,
   lane: 'fair',
@@ -36,7 +40,10 @@ export const sessionCommands: {
   },
 };
 
-/** Runs `apply` if the session admits the write. One that changes nothing leaves no outcome, as it is safe to repeat. */
+/**
+ * Runs `apply` if the session admits the write, and records its summary: the revision and the few numbers from which the client
+ * rebuilds the response. A write that changes nothing leaves no outcome, because it is safe to repeat.
+ */
 export function applyNumbered<Q, R>(
   { deletions, sessions, state }: ApplyContext,
   { outcome }: CommandDefinition<Q, R>,
@@ -55,7 +62,7 @@ export function applyNumbered<Q, R>(
       return result !== undefined && outcome.summarize(request, result, summary) ? summary : [];
     };
     sessions.remember(session, id, summarize());
-    // The number of deleted keys is not known yet.
+    // If the write has left a large delete to finish in the background, the number of deleted keys is known only when that ends.
     const deletion = deletions.pending.at(-1);
     if (at > before && deletion?.revision === at) deletion.whenDone(() => sessions.amend(session, id, summarize()));
   });

@@ -6,7 +6,8 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { FieldReader, NONE } from './field-reader.ts';
 import { BorrowedPut, MAX_REQUEST_BYTES } from './put.ts';
 
-// Protobuf field tags of TxnRequest, Compare, RequestOp and RangeRequest, in that order.
+// Protobuf field tags of TxnRequest, Compare, RequestOp and RangeRequest, one message to a line. A tag is 8 times the field number plus
+// the wire type, which is 2 for bytes and messages, and 0 for a varint.
 const [COMPARE, SUCCESS, FAILURE] = [10, 18, 26];
 const [TARGET, COMPARED_KEY, EXPECTED_VERSION] = [16, 26, 32];
 const [RANGE_OP, PUT_OP] = [10, 18];
@@ -32,6 +33,7 @@ export class BorrowedTxn implements pb.TxnRequest {
   read(bytes: Uint8Array, start: number, end: number): boolean {
     if (end - start > MAX_REQUEST_BYTES) return false;
     const wire = this.wire.open(bytes, start, end);
+    // The only compare. An omitted field has the value 0, which for the target means VERSION, and for the result means EQUAL.
     const compareEnd = wire.enter(COMPARE);
     if (compareEnd === NONE) return false;
     this.target = wire.skipTag(TARGET) ? wire.varint() : 0;
@@ -42,10 +44,13 @@ export class BorrowedTxn implements pb.TxnRequest {
     this.expected = wire.skipTag(EXPECTED_VERSION + NEXT_FIELD * this.target) ? wire.varint() : 0;
     if (this.expected === NONE || wire.at !== compareEnd) return false;
 
+    // The success branch must be a single put of the compared key.
     const putEnd = wire.enter(SUCCESS);
     if (putEnd === NONE || wire.enter(PUT_OP) !== putEnd) return false;
     if (!this.put.read(bytes, wire.at, putEnd) || !this.#equalsPutKey(keyStart, keyEnd)) return false;
 
+    // The failure branch must be empty, or a single range that has no field but that key. So each nested field ends where the request
+    // does.
     wire.at = putEnd;
     this.readsElse = putEnd < end;
     if (!this.readsElse) return true;

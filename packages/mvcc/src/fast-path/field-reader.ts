@@ -21,6 +21,7 @@ export class FieldReader {
     return this;
   }
 
+  /** Consumes the next byte if it is this tag, and returns whether it was. */
   skipTag(tag: number): boolean {
     if (this.at === this.end || this.bytes[this.at] !== tag) return false;
     this.at++;
@@ -33,6 +34,7 @@ export class FieldReader {
     return length === NONE || this.at + length > this.end ? NONE : this.at + length;
   }
 
+  /** Returns `NONE` for a varint that is truncated, has more than seven bytes, or is padded with a needless zero byte. */
   varint(): number {
     let value = 0;
     for (let unit = 1; unit < MAX_NUMBER && this.at < this.end; unit *= 128) {

@@ -4,7 +4,7 @@ import { Slab, copyRange } from '@distrokv/base';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { FieldReader, NONE } from './field-reader.ts';
 
-// The protobuf field tags of PutRequest.
+// The protobuf tags of the fields 1, 2 and 3 of PutRequest: 8 times the field number, plus the wire type (2 for bytes, 0 for a varint).
 const [KEY, VALUE, LEASE] = [10, 18, 24];
 /** Within these sizes a put is always valid, and the view does not keep a huge buffer alive. */
 export const MAX_REQUEST_BYTES: number = 1 << 21;
@@ -34,6 +34,7 @@ export class BorrowedPut implements pb.PutRequest {
     this.keyStart = wire.at;
     if (this.keyEnd <= this.keyStart || this.keyEnd - this.keyStart > MAX_KEY_BYTES) return false;
     wire.at = this.keyEnd;
+    // Protobuf omits an empty value.
     this.valueEnd = wire.at < end && bytes[wire.at] === VALUE ? wire.enter(VALUE) : wire.at;
     this.valueStart = wire.at;
     if (this.valueEnd === NONE) return false;
@@ -44,6 +45,8 @@ export class BorrowedPut implements pb.PutRequest {
 
   /** Reads a varint that ends the request. It must have at most 63 bits, so a negative lease ID is never borrowed. */
   #readLease(bytes: Uint8Array, at: number, end: number): boolean {
+    // Each byte adds seven bits to one of two 32-bit halves. The byte at bit 28 straddles them: four of its bits are low, and three
+    // high.
     for (let low = 0, high = 0, shift = 0; at < end && shift < 63; shift += 7) {
       const byte = bytes[at++] as number;
       if (shift < 32) low |= (byte & 127) << shift;

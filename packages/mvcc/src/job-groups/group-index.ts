@@ -1,4 +1,6 @@
-// The keys of one folder of a queue by group, at the current revision and at recent ones.
+// An in-memory index of one folder of a job queue, which finds the keys that belong to a group of jobs, at the current revision and at
+// recent ones. The folder is either a *lane* of unfinished jobs, whose keys name their group, or holds the *reasons* why jobs have
+// died, whose values name it (folders.ts).
 //
 // Invariant: if a key was in a group at revision r, and r is at least `#oldestRevision`, then the group has that key, or
 // `#removals` has it with a revision after r. The index may propose more keys than that, because each is then read at r.
@@ -29,7 +31,7 @@ export interface GroupQuery extends StringRange {
 export class GroupIndex {
   readonly #kind: FolderKind;
   readonly #groups = new Map<string, SortedStrings>();
-  /** The group of each reason, whose value is gone by the time that it is deleted or replaced. */
+  /** The group of each key in a folder of reasons. Only its value names the group, and that is gone when the key is deleted or replaced. */
   readonly #groupOfReason = new Map<string, string>();
   /** In the order of their revisions. */
   readonly #removals: Removal[] = [];
@@ -53,6 +55,7 @@ export class GroupIndex {
 
   /** Records that the key is in `group` from `revision` on. Without a group, the key is deleted or belongs to none. */
   set(suffix: string, group: string | undefined, revision: number): void {
+    // A key of a lane leaves its group only when it is deleted, whereas a new value can move a reason to another group.
     if (this.#kind === 'reasons' || group === undefined) {
       const previous = this.#kind === 'reasons' ? this.#groupOfReason.get(suffix) : groupOfJob(suffix);
       if (previous !== undefined && previous !== group) this.#remove({ revision, group: previous, suffix });
@@ -97,6 +100,7 @@ export class GroupIndex {
     this.#keyCount--;
     this.#bytes += REMOVAL_BYTES - KEY_BYTES[this.#kind];
 
+    // When the list of removals has doubled, its older half is forgotten. The index then no longer answers for those revisions.
     if (this.#removals.push(removal) < 2 * MIN_REMOVALS) return;
     for (const forgotten of this.#removals.splice(0, MIN_REMOVALS)) {
       this.#oldestRevision = Math.max(this.#oldestRevision, forgotten.revision);

@@ -33,10 +33,11 @@ import { kindOfFolder } from './folders.ts';
 import type { GroupQuery } from './group-index.ts';
 import { IndexedFolder } from './indexed-folder.ts';
 
-/** For all indexes together. It holds about 650,000 jobs with generated IDs. */
+/** The memory limit of all indexes together, which is enough for about 650,000 jobs with generated IDs. */
 const DEFAULT_LIMIT_BYTES = 64 << 20;
-/** A queue has three. */
+/** A queue has three folders that can be indexed (folders.ts), so this is enough for 256 queues. */
 const MAX_FOLDERS = 768;
+/** A search takes at most this many keys from the index at a time. */
 const BATCH_CANDIDATES = 256;
 /** A lookup takes about this many times the work of a scan's step to the next key. */
 const WORK_PER_LOOKUP = 4;
@@ -120,6 +121,7 @@ export class GroupIndexes {
   #open(prefix: Uint8Array): IndexedFolder | undefined {
     const id = latin1(prefix);
     const known = this.#folders.get(id);
+    // An unfinished build can go on only while its revision is not compacted. Inserting the folder again marks it as recently searched.
     if (known !== undefined && (known.revisionToScan ?? Infinity) >= this.#state.compactRevision) {
       this.#folders.delete(id);
       this.#folders.set(id, known);
@@ -152,7 +154,10 @@ export class GroupIndexes {
     this.#tree = new PrefixTree([...this.#folders.values()].sort((a, b) => compareBytes(a.prefix, b.prefix)));
   }
 
-  /** The name of a queue can lie in a folder of another. */
+  /**
+   * Returns the next indexed folder that contains this one. There can be one, because the name of a queue can lie in a folder of
+   * another.
+   */
   #around({ prefix }: IndexedFolder): IndexedFolder | undefined {
     return this.#tree.longest(prefix, 0, prefix.length - 1);
   }

@@ -1,4 +1,5 @@
-// The life of one folder's index: it is built by a scan, then follows the writes, and may be given up.
+// The life of the index that finds the jobs of a group in one folder of a job queue (group-index.ts): it is built by a scan, then
+// follows the writes, and may be given up to free its memory. A key's `suffix` is its part after the folder's prefix.
 //
 // The scan reads one revision, and can take several requests. The writes since that revision wait in a list, and are applied after
 // it. Only then does the index answer.
@@ -37,6 +38,7 @@ export class IndexedFolder {
   #index: GroupIndex | undefined;
   /** Defined until the index is complete. */
   #build: Build | undefined;
+  /** How many more keys may be deleted before the folder counts as unused. Each search resets it. */
   #deletionsLeft = SPARE_DELETIONS;
   readonly #onResize: (addedBytes: number) => void;
   #reportedBytes = 0;
@@ -99,6 +101,7 @@ export class IndexedFolder {
   *#scan(build: Build, from: Uint8Array, kv: Keyspace, gaps: Gaps): Steps<void> {
     const work = new StepWork(WORK_PER_KEY);
     const keys = new KeyScan(kv, { from, to: prefixEnd(this.prefix) }, { at: build.revision, nonBlocking: true, gaps });
+    // A simulation may force a tiny limit, so that even a small folder takes several requests.
     let keysLeft = isYieldForced('step') ? 2 : MAX_KEYS_PER_REQUEST;
     try {
       for (let has = keys.advance(); has !== false; has = keys.advance()) {
@@ -106,6 +109,7 @@ export class IndexedFolder {
           yield* has;
           continue;
         }
+        // Before each pause, the scan records where to continue, because its request may be abandoned there.
         const isLast = keysLeft-- === 0 || this.#index === undefined;
         if (isLast || work.add(this.#kind === 'lane' ? 0 : keys.valueBytes)) {
           build.next = Uint8Array.from(keys.key);

@@ -7,6 +7,9 @@
 // seconds. They are counted in key order by a series of commands instead, which the leader proposes. Meanwhile a change
 // to a key is charged only if the count has passed that key; otherwise the count will find its result.
 //
+// The usage is stored in *pages*, which are records that each hold the counters of `QUOTAS_PER_PAGE` consecutive quotas in prefix
+// order (records.ts). A log entry marks the pages that it changes, and `endEntry` writes each of them once.
+//
 // Invariants:
 // 1. The usage of a quota is that of the live keys that start with its prefix and sort before its `uncountedFrom`.
 // 2. After `endEntry`, the engine holds the same quotas and usage as memory.
@@ -29,7 +32,7 @@ export const MAX_QUOTAS = 10_000;
 export class Quotas {
   /** Whether a command is between two steps of `count`, and so has only a part of its effect. */
   isMidCount = false;
-  /** A checksum of the limits and the usage as of the last `endEntry`. It is the sum of one for each page. */
+  /** A checksum of the limits and the usage as of the last `endEntry`. It is the sum of `#pageSums`, which has one for each page. */
   sum = 0;
   readonly #pageSums: number[] = [];
   readonly #spaces: StoreKeyspaces;

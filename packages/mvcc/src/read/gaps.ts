@@ -49,6 +49,8 @@ export class Gaps {
       this.#gaps = this.#gaps.filter((gap) => gap !== cached);
       return undefined;
     }
+    // Narrow the gap to the nearest added keys on both sides of `key`. If `key` itself was added, the scan has already passed it, so it
+    // becomes the low end in a forward scan, and the high end in a reverse one.
     let { low, high } = cached;
     for (const added of addedKeys) {
       if (compareBytes(added, key) < (reverse ? 0 : 1)) low = compareBytes(added, low) > 0 ? added : low;

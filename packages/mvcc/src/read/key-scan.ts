@@ -7,7 +7,10 @@ import { type KeyRecord, decodeRecord, valueBytesOf } from '../storage/record.ts
 import { type Steps, type Work, afterWait } from '../steps.ts';
 import type { Gaps } from './gaps.ts';
 
-/** The cost of an iterator step that finds no key, which has skipped up to this many entries. */
+/**
+ * An *empty step* is a call of the iterator that returns without a key, either to wait for the disk or because it has skipped up to
+ * this many entries. Each is counted at this cost.
+ */
 const EMPTY_STEP_COST = 512;
 
 export interface KeyScanOptions {
@@ -95,6 +98,10 @@ export class KeyScan {
     this.#keys.close();
   }
 
+  /**
+   * Unless the iterator waits for `pendingRead`, it has skipped many entries without a live key. This then extends the open gap to the
+   * iterator's position, and seeks to the end of a known gap there.
+   */
   *#emptyStep(pendingRead: Promise<void> | undefined): Steps<void> {
     const { gaps, at, reverse = false } = this.#options;
     this.#emptySteps++;
@@ -107,6 +114,7 @@ export class KeyScan {
       const known = yield* gaps.around(key, at, reverse);
       if (known !== undefined) {
         const [first, last] = reverse ? [known.high, known.low] : [known.low, known.high];
+        // The open gap takes over the start of the known one if that comes earlier in scan order.
         if (compareBytes(first, gap.first) < 0 !== reverse) gap.first = first;
         gap.last = last;
         gap.scanCost = Math.max(gap.scanCost, known.scanCost);
@@ -116,6 +124,7 @@ export class KeyScan {
     yield pendingRead;
   }
 
+  /** Records the open gap for later scans, once this one has found a live key or has ended. */
   #closeGap({ first, last, scanCost }: OpenGap): void {
     const { gaps, at, reverse } = this.#options;
     const [low, high] = reverse === true ? [last, first] : [first, last];

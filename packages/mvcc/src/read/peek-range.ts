@@ -92,6 +92,7 @@ export function peekRange(kv: Keyspace, { key, rangeEnd, limit, keysOnly, revers
       const valueStart = keysOnly ? 0 : head.read(record, 0, record.length);
       const rowBytes = rowKey.length + record.length - valueStart;
       if (used + rowBytes > bytes.length) {
+        // Make room for all rows that may still come, at twice the size of this one. The earlier rows stay in their buffer.
         bytes = allocate(Math.min(MAX_BUFFER_BYTES, 2 * rowBytes * (limit - pairs.length)));
         used = 0;
       }

@@ -10,6 +10,8 @@ import { KeyScan } from './key-scan.ts';
 export const LARGE_DELETE_KEYS = 512;
 /** A step that only passes deleted keys counts as this many keys. */
 const EMPTY_STEP_KEYS = 32;
+/** A right shift by this many bits gives the number of whole 4 KiB in a value, each of which counts as another key. */
+const VALUE_COST_SHIFT = 12;
 
 export interface CountedRange {
   readonly key: Uint8Array;
@@ -27,9 +29,10 @@ export function countKeys(kv: Keyspace, ranges: readonly CountedRange[], at: Rev
     const keys = new KeyScan(kv, range, { at, nonBlocking: true, gaps });
     try {
       for (let has = keys.advance(); has !== false; has = keys.advance()) {
-        if (has === true) count += 1 + (withValues ? keys.valueBytes >>> 12 : 0);
+        if (has === true) count += 1 + (withValues ? keys.valueBytes >>> VALUE_COST_SHIFT : 0);
         else
           for (const read of has) {
+            // The scan has paused, either for a disk read or, without one, after many deleted keys. This count cannot wait for a read.
             read?.catch(() => {}); // The caller's work reads the same block, and reports the failure.
             count += read === undefined ? EMPTY_STEP_KEYS : LARGE_DELETE_KEYS;
             if (count >= LARGE_DELETE_KEYS) break;
@@ -50,7 +53,7 @@ export function* hasFewKeys(kv: Keyspace, range: KeyRange, at: Revision, gaps: G
   try {
     for (let has = keys.advance(), count = 0; has !== false; has = keys.advance()) {
       if (has !== true) yield* has;
-      else if ((count += 1 + (keys.valueBytes >>> 12)) >= LARGE_DELETE_KEYS) return false;
+      else if ((count += 1 + (keys.valueBytes >>> VALUE_COST_SHIFT)) >= LARGE_DELETE_KEYS) return false;
     }
     return true;
   } finally {

@@ -126,6 +126,11 @@ function chargeResult(result: RangeResult, sizeLimit: ResponseSizeLimit): RangeR
   return result;
 }
 
+/**
+ * Reads a range of more than one key. The scan collects candidates until it has `fetchLimit` of them, which for a request with a limit
+ * is one more than that, so that `more` can be set. It then needs only the count, which it takes from a cached summary, from the
+ * segment counts, or by scanning on. Finally it sorts the candidates, applies the limit, and caches the count.
+ */
 function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, options: RangeReadOptions & RangeLimits): Steps<RangeResult> {
   const { at, segments, gaps, nonBlocking, sizeLimit, hasRoom } = options;
   const skipsCount = options.hints?.skipsCount === true && !request.countOnly;
@@ -141,6 +146,7 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
   const cached = summaries && (yield* summaries.get(range, at));
   if (cached !== undefined && (fetchLimit === 0 || cached.count === 0)) return { kvs, more: false, count: cached.count };
   const withValues = needsValues(request);
+  // With the hint `keyContains`, the scan omits the keys that lack those bytes. A simulation may force a tiny limit on such omissions.
   const keyContains = skipsCount && isByKey && !filtered ? options.hints.keyContains : undefined;
   const search = keyContains && new ByteSearch(keyContains);
   const maxOmitted = search !== undefined && isYieldForced('step') ? 2 : MAX_OMITTED_KEYS;
@@ -148,6 +154,7 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
   // Candidates that are pruned later would keep the lent memory occupied.
   const valueMemory = fetchAll ? undefined : options.valueMemory;
   const { bytes: bytesBefore, count: countBefore } = sizeLimit;
+  // Replaces the candidates, and charges the size limit only for those that are kept.
   const keepOnly = (kept: mvccpb.KeyValue[]): void => {
     kvs = kept;
     sizeLimit.goBack(bytesBefore, countBefore);
@@ -184,8 +191,9 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
         nextCheckBytes = sizeLimit.bytes + ADMISSION_CHECK_BYTES;
       }
       if (sizeLimit.isOver) throw responseTooLarge(sizeLimit.mostBytes);
+      // Stop at the last key of the range, or when the page is full and the count is either known or not wanted.
       if (count === cached?.count || (kvs.length === fetchLimit && (skipsCount || cached !== undefined))) break;
-      // The next page starts after the key that has just been added.
+      // The key that reaches the limit on omissions is returned although it does not match, so that the next page starts after it.
       if (omitted === maxOmitted) return { kvs, more: true, count };
       if (segments !== undefined && kvs.length === fetchLimit && !reverse) {
         count += yield* segments.countRest(keys, range.to, at);

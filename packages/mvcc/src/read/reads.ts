@@ -186,7 +186,7 @@ export class Reads {
     return countKeys(this.#kv, ranges, this.#state.revision, this.#caches.gaps);
   }
 
-  /** Returns true if a range costs no more than a get of a large value. */
+  /** Returns whether a range has so few keys and bytes that it costs no more than a get of a large value. See `hasFewKeys`. */
   *isShort({ key, rangeEnd, revision: requested }: pb.RangeRequest): Steps<boolean> {
     this.checkRevision(requested);
     using _ = this.#retention.hold();
@@ -397,7 +397,10 @@ export class Reads {
     );
   }
 
-  /** Like `txnIfItOnlyReads`, for a compare-and-swap whose compare has just evaluated to false. */
+  /**
+   * Like `txnIfItOnlyReads`, for a compare-and-swap whose compare has just evaluated to false. `readsElse` is whether its failure
+   * branch reads the key.
+   */
   failedTxn(key: Uint8Array, readsElse: boolean): Work<pb.TxnResponse> {
     this.#options.checkSpace();
     const at = this.#state.revision;
@@ -495,7 +498,7 @@ export class Reads {
 const NON_BLOCKING = true;
 const ALL_KEYS: Span = { from: EMPTY, to: undefined };
 
-/** As with any chunks, the first step pins the revision. */
+/** Delays `chunks` until `wait` has settled. As in `rangeChunks`, the first step only pins the revision. */
 function* chunksAfter(wait: Promise<unknown>, retention: Retention, chunks: RangeChunks): RangeChunks {
   using _ = retention.hold();
   yield undefined;
@@ -508,7 +511,7 @@ function waitForRoom(hasRoom: RoomCheck | undefined, sizeLimit: ResponseSizeLimi
   return sizeLimit.bytes < ADMISSION_CHECK_BYTES ? undefined : checkRoom(hasRoom, sizeLimit);
 }
 
-/** A regular read meets the same fault, and its way through the server reports it. */
+/** Makes a peek give up on a storage error. The caller then makes a regular read, which meets the same error and reports it. */
 function leaveToRegularRead(error: unknown): undefined {
   if (error instanceof LsmError || error instanceof StoreError) return undefined;
   throw error;

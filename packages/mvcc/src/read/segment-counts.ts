@@ -21,6 +21,8 @@ const MAX_SEGMENTS = 8192;
 const MAX_GROWTH = 4;
 /** Longer keys are not used as bounds. */
 const MAX_BOUND_BYTES = 512;
+/** If merging leaves more than this fraction of the maximum number of segments, all of them are dropped. */
+const MAX_FILL_AFTER_MERGE = 0.75;
 
 /** The live keys in `[from, to)`. */
 interface Segment {
@@ -54,6 +56,8 @@ export class SegmentCounts {
     let from: Uint8Array = Buffer.concat([keys.key, Uint8Array.of(0)]);
     let total = 0;
     const work = new StepWork();
+    // Each round adds up the known segments that start at `from`, then scans one stretch after them, and records it as a new segment.
+    // The scan need not seek in the first round, unless it has known segments to skip.
     for (let isPositioned = true; ; isPositioned = false) {
       const known = yield* this.#countKnown(from, end, at);
       total += known?.count ?? 0;
@@ -117,8 +121,10 @@ export class SegmentCounts {
 
   /** Records a segment that was counted at revision `at`, unless it overlaps another. */
   *#add({ from, to, count }: Segment, at: Revision): Steps<void> {
+    // A bound may be one byte longer than a key, because `countRest` starts at a key with a zero byte appended.
     if (Math.max(from.length, to.length) > MAX_BOUND_BYTES + 1 || !this.#turnover.isComplete(at)) return;
-    // More changes may be applied between the steps of `countChange`.
+    // A segment holds the current count, so move this one to the current revision. That takes a loop, because more changes may be
+    // applied between the steps of `countChange`.
     for (let now = this.#turnover.settledRevision; now !== at; now = this.#turnover.settledRevision) {
       const change = now === undefined ? undefined : yield* this.#turnover.countChange({ from, to, single: false }, at, now);
       if (now === undefined || change === undefined) return;
@@ -143,7 +149,7 @@ export class SegmentCounts {
       merged.push(isAdjacent ? { from: first.from, to: second.to, count: first.count + second.count } : first);
       if (isAdjacent) i++;
     }
-    this.#segments = merged.length > 0.75 * this.#maxSegments ? [] : merged;
+    this.#segments = merged.length > MAX_FILL_AFTER_MERGE * this.#maxSegments ? [] : merged;
     if (this.#segments === merged) this.#segmentCost *= 2;
     const total = this.#segments.reduce((sum, { count }) => sum + count, 0);
     this.#segmentKeys = Math.max(this.#segmentKeys, Math.ceil(total / Math.max(1, this.#segments.length)));

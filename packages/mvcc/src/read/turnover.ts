@@ -2,6 +2,9 @@
 // they know about one revision to another. Updates are not logged, because they change neither a count nor a gap, so
 // the cost of a move follows the turnover of keys rather than the size of the range or the rate of writes.
 //
+// A large delete finishes in the background, while later revisions are applied, so its keys cannot be logged in order. The log only
+// lists its range as *omitted*, and gives no answer that would depend on that range and revision.
+//
 // Invariant: the log holds every creation and deletion after revision `#coveredFrom`, in the order of their revisions,
 // except in the ranges that it lists as omitted.
 import { type Revision, compareRanges, copyRange } from '@distrokv/base';
@@ -110,6 +113,10 @@ export class Turnover {
     return isCovered ? [...changes].filter(([, sign]) => sign > 0).map(([key]) => Buffer.from(key, 'latin1')) : undefined;
   }
 
+  /**
+   * Calls `visit` for each change in the range that leads from revision `from` to `to`. If `to` is the earlier one, the signs are
+   * reversed. Returns false, without any call, if the log lacks some of those changes.
+   */
   *#visit(range: KeyRange, from: number, to: number, visit: Visitor): Steps<boolean> {
     const [first, last, direction] = from < to ? [from, to, 1] : [to, from, -1];
     if (first === last) return true;

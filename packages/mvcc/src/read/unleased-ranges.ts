@@ -1,5 +1,6 @@
 // Remembers the large ranges in which no key has a lease or an expiry, so that a compare of their leases needs no scan.
-// `Index.count` sends such a compare with each count, because it may trust only the entries that do not expire.
+// The client library sends such a compare whenever it counts the entries of a secondary index (`Index.count`), because it may trust
+// only the entries that do not expire.
 //
 // A range is carried forward to a later revision if no key in it has been given a lease in between. Those keys are logged
 // only from the first lookup on, so a store that nobody asks pays nothing.
@@ -18,6 +19,10 @@ const MAX_KEY_BYTES = 4096;
 export class UnleasedRanges {
   /** Ordered from least to most recently used. */
   readonly #ranges = new Map<string, { readonly since: Revision; readonly until: Revision }>();
+  /**
+   * The keys that have been given a lease. It is a log of the same kind as that of created and deleted keys, with only additions, so a
+   * `countChange` of 0 means that no key of a range has been given one.
+   */
   #leased: Turnover | undefined;
   #lastLeasedAt: Revision;
 
@@ -31,7 +36,7 @@ export class UnleasedRanges {
     this.#leased?.add(at, 1, bytes, start, end);
   }
 
-  /** Returns false if the caller must scan. The revision `at` must be complete. */
+  /** Returns true if no key of the range has a lease at revision `at`, and false if the caller must scan. `at` must be complete. */
   *has(range: KeyRange, at: Revision): Steps<boolean> {
     this.#leased ??= new Turnover({ revision: this.#lastLeasedAt });
     const id = rangeId(range);

@@ -13,6 +13,8 @@ export const MAX_PACKED_BYTES: number = 4 << 20;
 /** A lookup costs more than the step of a scan. */
 const WORK_PER_KEY = 2;
 const REVISION_BYTES = 8;
+/** The buffer is allocated this many times as large as all values are expected to be. */
+const SPARE_FACTOR = 1.25;
 
 const head = new RecordHead();
 
@@ -41,8 +43,9 @@ export function* packValues(
 
     const grows = used + length > buffer.length;
     if (grows) {
-      // The other values are probably of the same size.
-      const expectedBytes = Math.ceil((1.25 * (used + length) * keys.length) / lengths.length);
+      // The other values are probably as large as the average so far. The buffer grows to that estimate, and at least to twice what is
+      // used. It stays within `maxBytes`, unless the first value alone is larger.
+      const expectedBytes = Math.ceil((SPARE_FACTOR * (used + length) * keys.length) / lengths.length);
       const larger = Buffer.allocUnsafe(Math.max(used + length, Math.min(maxBytes, Math.max(expectedBytes, 2 * used))));
       larger.set(buffer.subarray(0, used));
       buffer = larger;

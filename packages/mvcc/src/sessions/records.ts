@@ -1,6 +1,8 @@
 // The storage format of write sessions, in the `meta` keyspace. packages/mvcc/FORMAT.md specifies the bytes.
 //
-// Slots are stored in pages, so that a log entry with many writes of one client changes few records.
+// A write session remembers the outcomes of a client's writes, so that each is applied at most once (write-sessions.ts). The client
+// sends each write in one of the session's *slots*, which keeps the outcome of its last write. Slots are stored in pages, so that a log
+// entry with many writes of one client changes few records.
 import { MAX_VARINT_BYTES, VarintReader, concatBytes, crc32Pure, fromUtf8, utf8, varints, writeVarint } from '@distrokv/base';
 import type { Keyspace } from '@distrokv/lsm';
 import { StoreError } from '../errors.ts';
@@ -10,9 +12,10 @@ import { type Check, scan } from '../storage/scan.ts';
 export const SLOTS_PER_PAGE = 16;
 const PREFIX = utf8('session/');
 
-/** The last write of a slot. Without a summary, it is barred from being applied. */
+/** The last write of a slot. */
 export interface Slot {
   readonly sequence: number;
+  /** The numbers from which the client rebuilds the response. Undefined if the write has not been applied, and now never will be. */
   readonly summary: readonly number[] | undefined;
 }
 
@@ -66,6 +69,7 @@ export function writePage({ writer, meta }: StoreKeyspaces, page: Page): void {
   if (numbers * MAX_VARINT_BYTES > scratch.length) scratch = new Uint8Array(numbers * MAX_VARINT_BYTES);
   let at = writeVarint(scratch, 0, page.usedAt);
   for (const slot of page.slots) {
+    // A slot is its sequence number (0 if it is unused), the length of its summary plus one (0 if it has none), and the summary.
     const summary = slot?.summary;
     at = writeVarint(scratch, writeVarint(scratch, at, slot?.sequence ?? 0), summary === undefined ? 0 : summary.length + 1);
     if (summary !== undefined) for (const number of summary) at = writeVarint(scratch, at, number);
@@ -82,6 +86,7 @@ export function readSessions(meta: Keyspace): Map<number, WriteSession> {
     const [name, record] = [new VarintReader(key, PREFIX.length), new VarintReader(value)];
     const [id, usedAt] = [name.varint(), record.varint()];
     const [session, checksum] = [sessions.get(id), checksumOf(id, value)];
+    // The key of a session's own record ends after its ID. The keys of its pages follow it, and also have the page's position.
     if (name.done) sessions.set(id, { id, user: fromUtf8(value.subarray(record.at)), pages: new Map(), checksum, usedAt, bytes: 0 });
     else if (session !== undefined) {
       const page = addPage(session, name.varint());

@@ -7,19 +7,24 @@ import type { ReplicatedState } from './replicated-state.ts';
 const REMEMBERED_ENTRIES = 1 << 16;
 const digests = eachPart('digest').map(({ run }) => run);
 
-/** Call it between log entries. It is never 0. Unused parts at the end of the table do not affect it. */
+/**
+ * Combines the checksums of all parts of the state. Call it between log entries. The result is never 0, which stands for an unknown
+ * digest. It folds from the right, so that unused parts at the end of the table, whose checksums are 0, do not affect it.
+ */
 export function digestOf(state: ReplicatedState): number {
   return digests.reduceRight((sum, digest) => mix(sum, digest(state) | 0), 0) >>> 0 || 1;
 }
 
+/** A ring buffer of the digests after the last `REMEMBERED_ENTRIES` log entries. */
 export class RecentDigests {
   readonly #ring = new Uint32Array(REMEMBERED_ENTRIES);
   #firstIndex = 1;
   #lastIndex = 0;
 
-  /** A state is not complete while a deletion is pending. */
+  /** Call it after each log entry. `isComplete` is false while a large delete runs in the background, and the digest is then unknown. */
   record(state: ReplicatedState, isComplete = true): void {
     const index = state.keys.state.appliedIndex;
+    // After a jump in the applied index, the ring has nothing for the entries in between.
     if (index > this.#lastIndex + 1) this.#firstIndex = index;
     this.#lastIndex = index;
     this.#ring[index % REMEMBERED_ENTRIES] = isComplete ? digestOf(state) : 0;

@@ -49,6 +49,7 @@ export class FollowedStore extends ReplicatedState {
   async apply(events: readonly mvccpb.Event[], onChange?: OnFollowedChange): Promise<void> {
     const { writer, kv: keyspace, leaseKeys } = this.spaces;
     const at = revision(this.state.revision + 1);
+    // First check every event against the version before it, which is in `changed` if this revision has already changed the key.
     const changed = new Map<string, mvccpb.KeyValue | undefined>();
     const changes = events.map((event) => {
       const [kv, isDeletion] = [defined(event.kv, 'the key of an event'), event.type !== mvccpb.EventType.PUT];
@@ -61,6 +62,7 @@ export class FollowedStore extends ReplicatedState {
       changed.set(name, isDeletion ? undefined : kv);
       return { kv, isDeletion, formerLease: stored?.lease ?? 0n };
     });
+    // Then write the net change of each key, together with its lease index, quota usage and history.
     for (const [i, { kv, isDeletion, formerLease }] of netChanges(changes).entries()) {
       const { key, lease } = kv;
       const record = isDeletion ? undefined : recordBytes(kv);

@@ -31,6 +31,10 @@ export interface LoadedState {
 export class StoreLoader {
   readonly #engine: Engine;
   readonly #state: ReplicatedState;
+  /**
+   * The callbacks with which parts of the state, such as the leases, see each imported version. One may replace the lease in the
+   * record.
+   */
   #indexers: readonly OnVersion[] = [];
 
   constructor(engine: Engine) {
@@ -38,7 +42,10 @@ export class StoreLoader {
     this.#state = new ReplicatedState(engine);
   }
 
-  /** Returns a loader for an engine that holds another cluster's store. */
+  /**
+   * Returns a loader for an engine that holds another cluster's store. It deletes all of `meta`, and each part of the state (parts.ts)
+   * then writes back or resets what the new cluster keeps.
+   */
   static adopt(engine: Engine, keepsHistory: boolean): StoreLoader {
     const loader = new StoreLoader(engine);
     const { writer, meta } = loader.#state.spaces;
@@ -64,6 +71,7 @@ export class StoreLoader {
   async ingest(versions: Iterable<VersionedEntry>, onProgress: (done: number) => Promise<void>): Promise<void> {
     const indexers = this.#indexers;
     let done = 0;
+    // Passes the versions on, and shows each to the indexers. A record is encoded again only if an indexer has replaced its lease.
     function* indexed(): Generator<VersionedEntry, void, undefined> {
       let [last, lastLength]: [Uint8Array, number] = [EMPTY, -1];
       for (const entry of versions) {

@@ -27,6 +27,10 @@ export function partsIn(ranges: readonly LostRange[]): PartName[] {
   return recordsByPart().flatMap(([part, records]) => (records.some((record) => mayBeIn(ranges, record)) ? [part] : []));
 }
 
+/**
+ * Returns whether a record can lie in one of the lost ranges, whose bounds are inclusive. A name that is empty or ends with a slash
+ * stands for all records with that prefix.
+ */
 export function mayBeIn(ranges: readonly LostRange[], [space, name]: RecordName): boolean {
   const start = utf8(name);
   const isPrefix = name === '' || name.endsWith('/');

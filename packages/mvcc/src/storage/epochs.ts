@@ -1,12 +1,14 @@
-// The epochs of the history, by which a client tells the store that it knew from an old copy that has gone on differently.
+// The epochs of the history. With them, a client that reconnects can tell whether it has reached the store that it knew, or an old copy
+// of that store which has since received different writes.
 //
 // An epoch is a run of revisions that the commands of one Raft term create. A member that starts on an old copy needs a new
 // term before it can write, so the two histories part where an epoch begins. Both may use the same term, however. An epoch
 // is therefore named after its first write's proposer, whose session number is random for each process.
 //
-// Older versions record no epochs, so a member forgets its own if such a version has begun one. It then cannot name the current
-// epoch as its peers do. It therefore publishes its unchanged attributes again, which ends that epoch on every member. It waits
-// with that until all members record epochs, because one that missed the end would keep a wrong record.
+// Older versions record no epochs. If an epoch has begun while such a version ran, the stored record no longer fits the store's state,
+// and the member discards it. The member then cannot name the current epoch as its peers do. So it publishes its name and client URLs
+// again unchanged, which ends that epoch on every member. It does so only once all members record epochs, because one that missed the
+// end would keep a wrong record.
 import { type Term, VarintReader, utf8, varints } from '@distrokv/base';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
@@ -41,6 +43,7 @@ export class Epochs {
     const list: pb.Epoch[] = [];
     while (!reader.done) list.push({ firstRevision: reader.varint(), term: reader.varint(), id: reader.varint() });
     if (!reader.ok) throw new StoreError('corrupt', 'failed to decode the epochs of the history');
+    // A record that does not fit the state has been left behind by an older version, and is ignored.
     if (term !== state.appliedTerm || (nextRevision !== 0 && nextRevision !== state.revision + 1)) return;
     this.list = list;
     this.#nextRevision = nextRevision;
@@ -60,12 +63,14 @@ export class Epochs {
   record(term: Term, session = 0): void {
     const { appliedTerm, revision } = this.#state;
     const [firstRevision = 0, isNewTerm] = [this.#nextRevision, term > appliedTerm];
+    // An epoch is listed only once its first revision exists.
     if (!isNewTerm && firstRevision !== 0 && revision >= firstRevision) {
       const list = [...this.list, { firstRevision, term, id: session }];
       this.list = list.length > MAX_EPOCHS ? [FORGOTTEN, ...list.slice(-MAX_EPOCHS)] : list;
       this.#setNext(term, 0);
       this.onAdded();
     }
+    // The current epoch ends here, and the next revision will begin another.
     if (isNewTerm || this.#endsWithEntry) this.#setNext(term, revision + 1);
     this.#endsWithEntry = false;
   }

@@ -1,5 +1,5 @@
-// The watchers that are behind only because the hub has deferred their events, as it does for a large delete. etcd would
-// have delivered those events with the write, so a history compaction must not cancel such a watcher. The history is
+// The watchers that are behind only because the watch hub, which delivers all events, has deferred theirs, as it does for a large
+// delete. etcd would have delivered those events with the write, so a history compaction must not cancel such a watcher. The history is
 // kept for it instead.
 //
 // Invariant: history is kept only for the hub's own work. A watcher leaves this set as soon as it waits for its client.
@@ -18,6 +18,7 @@ interface Kept extends KeptHistory {
 }
 
 export class DeferredWatchers {
+  /** The value is undefined until a history compaction reaches the revision that the watcher needs next, which is `watcher.next`. */
   readonly #watchers = new Map<Watcher, Kept | undefined>();
   readonly #retain: () => Disposable;
   #compactRevision: number;
@@ -49,6 +50,7 @@ export class DeferredWatchers {
     this.take(watcher)?.retention[Symbol.dispose]();
   }
 
+  /** Call it when a watcher has moved on. It releases the history that was kept, once the watcher is past `untilRevision`. */
   onAdvance(watcher: Watcher): void {
     if (watcher.next > (this.#watchers.get(watcher)?.untilRevision ?? Infinity)) this.remove(watcher);
   }

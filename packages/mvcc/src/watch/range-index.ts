@@ -35,6 +35,7 @@ export class RangeIndex<T> {
       this.#root = insert(this.#root, {
         from,
         to,
+        // A hash of a counter, cut to 30 bits, serves as the random number. So the shape of the tree is deterministic.
         priority: mix(1, ++this.#added) >> 2,
         item,
         maxEnd: to,
@@ -81,6 +82,7 @@ function findIn<T>(tree: Tree<T>, key: string, visit: (item: T) => void): void {
   }
 }
 
+/** Returns the new root of the subtree. A child whose priority is higher than its parent's is rotated above it. */
 function insert<T>(tree: Tree<T>, node: Node<T>): Node<T> {
   if (tree === undefined) return node;
   if (isBefore(node.from, node.to, tree)) {
@@ -106,6 +108,7 @@ function merge<T>(left: Tree<T>, right: Tree<T>): Tree<T> {
     : link(right, merge(left, right.left), right.right);
 }
 
+/** Sets the children of a node, updates its `maxEnd`, and returns it. */
 function link<T>(node: Node<T>, left: Tree<T>, right: Tree<T>): Node<T> {
   node.left = left;
   node.right = right;
