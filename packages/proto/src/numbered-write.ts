@@ -1,7 +1,11 @@
-// How a write carries its number: as field 2047, in front of an otherwise ordinary request. The request thus keeps its
-// method and its fast path. Metadata would do as well, but headers that differ in each call cannot be cached.
+// A client numbers a write (`WriteId`) so that it is applied at most once, and so that it can ask for the outcome if the response is
+// lost. The number names a write session, one of the session's slots, and a sequence number in that slot.
 //
-// The place of a pipelined write follows its number in the same field, so a member that would ignore the place rejects the write.
+// A write carries its number as protobuf field 2047, in front of an otherwise ordinary request. The request thus keeps its method and
+// its fast path. Metadata would do as well, but headers that differ in each call cannot be cached.
+//
+// A write that is sent without waiting for the one before it is *pipelined*, and has a place in their order. The place follows the
+// number in the same field, so that a member which does not know places rejects the write, instead of ignoring its place.
 import { VarintReader, varintLength, writeVarint } from '@distrokv/base';
 import { ProtoError } from './errors.ts';
 import type { WriteId } from './generated/keys.ts';
@@ -11,7 +15,7 @@ import { REFUSAL_MARKERS } from './refusals.ts';
 
 /** The number of writes that a session can have in flight. */
 export const SESSION_SLOTS = 4096;
-/** The field starts with a tag of two bytes and a length of one. */
+/** The field starts with two bytes of tag, which are the varint for field 2047 with a length prefix, and one byte of length. */
 const [TAG_LOW, TAG_HIGH, HEAD_BYTES] = [0xfa, 0x7f, 3];
 
 /** Where a write stands among those that must be applied in order. */
@@ -36,8 +40,8 @@ export class NumberedWrite<Request = unknown> {
 }
 
 /**
- * An empty transaction whose field 2047 is empty. A member that gets the field answers that the transaction has failed,
- * which it otherwise never does.
+ * Tests whether the field reaches a member that knows it. It is an empty transaction whose field 2047 is empty. Such a member answers
+ * that the transaction has failed, which an empty transaction otherwise never does.
  */
 export const NUMBER_PROBE: NumberedWrite<TxnRequest> = new NumberedWrite(
   { session: 0, slot: 0, sequence: 0 },
@@ -65,6 +69,7 @@ export function acceptingNumbers<Q>(decode: MessageType<Q>['decode']): MessageTy
       return new NumberedWrite(NUMBER_PROBE.id, decode(bytes.subarray(HEAD_BYTES), ownsBytes));
     const reader = new VarintReader(bytes, HEAD_BYTES);
     const id = decodeWriteId(reader);
+    // `bytes[2]` is the field's length. If the number has not used all of it, a place follows.
     const place = reader.at - HEAD_BYTES === bytes[2] ? undefined : { pipeline: reader.varint(), position: reader.varint() };
     if (!reader.ok || reader.at - HEAD_BYTES !== bytes[2]) throw new ProtoError('malformed', REFUSAL_MARKERS['malformed-number']);
     return new NumberedWrite(id, decode(bytes.subarray(reader.at), ownsBytes), place);

@@ -11,6 +11,14 @@ const slab = new Slab();
 
 const TWO_32 = 0x1_0000_0000;
 
+// The wire types. A tag has the wire type in its low three bits (`tag & 7`), and the field number above them (`tag >>> 3`).
+const VARINT = 0;
+const FIXED_64 = 1;
+const LENGTH_DELIMITED = 2;
+const START_GROUP = 3;
+const END_GROUP = 4;
+const FIXED_32 = 5;
+
 /** Scratch space for combining two 32-bit halves into a bigint without allocating intermediate bigints. */
 const int64Scratch = new DataView(new ArrayBuffer(8));
 
@@ -147,15 +155,15 @@ export class Reader {
   #skip(tag: number): void {
     if (tag >>> 3 === 0) malformed(this.at, 'invalid field number 0');
     switch (tag & 7) {
-      case 0:
+      case VARINT:
         return this.#varint();
-      case 1:
+      case FIXED_64:
         return this.#advance(8);
-      case 2:
+      case LENGTH_DELIMITED:
         return this.#advance(this.#length());
-      case 3:
+      case START_GROUP:
         return this.#skipGroup(tag >>> 3);
-      case 5:
+      case FIXED_32:
         return this.#advance(4);
       default:
         malformed(this.at, `unexpected wire type ${tag & 7}`);
@@ -166,7 +174,7 @@ export class Reader {
     if (++this.#depth > MAX_DEPTH) throw new ProtoError('too-deep', `groups are nested more than ${MAX_DEPTH} deep`);
     for (;;) {
       const tag = this.tag();
-      if ((tag & 7) === 4) {
+      if ((tag & 7) === END_GROUP) {
         if (tag >>> 3 !== field) malformed(this.at, `group ${field} is closed by the end tag of group ${tag >>> 3}`);
         this.#depth--;
         return;
@@ -201,7 +209,10 @@ export class Reader {
     return this.#low >>> 0;
   }
 
-  /** Reads a varint of up to ten bytes into `#low` and `#high`. */
+  /**
+   * Reads a varint of up to ten bytes into `#low` and `#high`. Each byte has seven bits of it. The fifth byte straddles the two halves,
+   * and the tenth may hold only bit 63.
+   */
   #varint(): void {
     const bytes = this.#bytes;
     let low = 0;

@@ -134,7 +134,8 @@ export function afterEtcdPrefix(message: string): string | undefined {
 export function refusalOf(message: string): Refusal | undefined {
   const text = afterEtcdPrefix(message);
   if (text !== undefined) return etcdErrorOf(text);
-  // Some of etcd's services pass on the errors of its packages `auth` and `mvcc` without the prefix.
+  // Some of etcd's services pass on the errors of its packages `auth` and `mvcc` without the prefix, either as the whole message or
+  // after gRPC's `desc = `. The texts in `ETCD_ERRORS` include `mvcc: ` but not `auth: `, so only the latter is cut off.
   const bare = /(?:^|desc = )(?:auth: |(?=mvcc: ))(.*)/s.exec(message)?.[1];
   if (bare !== undefined) return etcdErrorOf(bare);
   for (const [code, marker] of Object.entries(REFUSAL_MARKERS)) {

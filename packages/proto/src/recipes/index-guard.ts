@@ -1,7 +1,9 @@
 // The rule that keeps writes from bypassing the indexes of a space. The server enforces it, and the command line does on etcd.
 //
-// The space `NAME/` is indexed while the key `NAME.index/state` holds a definition with an index (packages/kv/FORMAT.md). Only the
-// application can compute the entries, and each of its writes compares that key. So any other write to the space is refused.
+// A *space* is a key prefix `NAME/`, and its keys are *records*. It is indexed while the key `NAME.index/state` holds a *definition*
+// with an index, whose *entries* are the keys under `NAME.index/by/` (packages/kv/FORMAT.md). Only the application can compute the
+// entries, and each of its writes compares the definition's key. Any other write to the space would *bypass* the indexes, and is
+// refused.
 //
 // No list of the indexed spaces exists. The names that a key could belong to are its own prefixes, and the caller looks them up.
 //
@@ -18,7 +20,10 @@ export const MAX_INDEXED_PREFIX = { bytes: 1024, separators: 32 } as const;
 const [DOT, SLASH] = [0x2e, 0x2f];
 const STATE = utf8('.index/state');
 const PROGRESS = utf8('.index/progress');
-/** The ends of the keys after `NAME`. `OWN` has the entries, `checked` and `progress`, but not `running/`. */
+/**
+ * Key ranges, as the suffixes that follow `NAME` in their start and their end (`0` is the character after the slash). `OWN` is the part
+ * of `NAME.index/` that is guarded: the entries and the keys `checked` and `progress`, but not `running/`.
+ */
 const RECORDS = [utf8('/'), utf8('0')] as const;
 const ENTRIES = [utf8('.index/by/'), utf8('.index/by0')] as const;
 const OWN = [utf8('.index/'), utf8('.index/r')] as const;
@@ -93,8 +98,8 @@ export function bypassedByKey(bytes: Uint8Array, start: number, end: number, loo
 /** Returns the names of the indexed spaces that a write bypasses. As with permissions, both branches of a transaction count. */
 export function bypassedByWrite({ txn, changes = [] }: Partial<keyspb.WriteRequest>, lookUp: IndexedLookup): Names {
   if (txn !== undefined && changes.length === 0 && deletesStaleEntry(txn)) return NONE;
-  const names = inBranch(txn?.compare ?? [], txn?.success ?? [], changes, lookUp);
-  const others = txn === undefined ? NONE : inBranch([], txn.failure, [], lookUp);
+  const names = bypassedByBranch(txn?.compare ?? [], txn?.success ?? [], changes, lookUp);
+  const others = txn === undefined ? NONE : bypassedByBranch([], txn.failure, [], lookUp);
   return union(names, others);
 }
 
@@ -122,9 +127,14 @@ export function redefinedByWrite({ txn, changes }: Partial<keyspb.WriteRequest>,
   let names = txn === undefined ? NONE : union(redefinedIn(txn.success, lookUp), redefinedIn(txn.failure, lookUp));
   if (changes !== undefined) for (const change of changes) names = union(names, redefinedByPut(change, lookUp));
   if (names.length === 0 || txn === undefined) return names;
+  // A compare with -1 is `copyMark`.
   return names.filter((name) => !txn.compare.some(({ key, targetUnion }) => isDefinitionOf(name, key) && targetUnion?.value === -1));
 }
 
+/**
+ * Like `redefinedByWrite`, for one branch. It accepts a put that comes with a delete of `progress`, and a delete that comes with one of
+ * all entries.
+ */
 function redefinedIn(ops: readonly pb.RequestOp[], lookUp: IndexedLookup): Names {
   let names = NONE;
   for (const { request: op } of ops) {
@@ -135,7 +145,7 @@ function redefinedIn(ops: readonly pb.RequestOp[], lookUp: IndexedLookup): Names
         if (!deletesOf(ops).some(({ key }) => equalBytes(key, progress))) names = union(names, [name]);
       }
     else if (op?.case === 'requestDeleteRange')
-      for (const name of undefinedByDelete(op.value, lookUp))
+      for (const name of definitionsDeletedBy(op.value, lookUp))
         if (!deletesOf(ops).some((range) => covers(range, spanOf(name, ENTRIES)))) names = union(names, [name]);
   }
   return names;
@@ -146,8 +156,11 @@ function redefinedByPut(put: Pick<pb.PutRequest, 'key' | 'value'>, lookUp: Index
   return name !== undefined && (isGuarding(put.value) || lookUp(name, 0, name.length) !== undefined) ? [name] : NONE;
 }
 
-/** The entries sort before the definition, so a range that starts outside `NAME.index/` and has the definition has them too. */
-function undefinedByDelete(range: pb.DeleteRangeRequest, lookUp: IndexedLookup): Names {
+/**
+ * Returns the indexed spaces whose definition a range deletes, if the range starts in their `NAME.index/`. Others need no check: the
+ * entries sort before the definition, so a range that starts earlier and has the definition has the entries too.
+ */
+function definitionsDeletedBy(range: pb.DeleteRangeRequest, lookUp: IndexedLookup): Names {
   const { key, rangeEnd } = range;
   if (rangeEnd.length === 0 && !isDefinitionKey(key)) return NONE;
   let names = NONE;
@@ -170,12 +183,17 @@ function union(names: Names, others: Names): Names {
   return others.length === 0 ? names : [...new Set([...names, ...others])];
 }
 
-function inBranch(
+/**
+ * Returns the indexed spaces that one branch writes to, except those whose definition is in `compares` and those that the branch
+ * empties.
+ */
+function bypassedByBranch(
   compares: readonly pb.Compare[],
   ops: readonly pb.RequestOp[],
   changes: readonly keyspb.KeyChange[],
   lookUp: IndexedLookup,
 ): Names {
+  // The last name that was found among the compares, which saves searching them again for each key of that space.
   let compared: Uint8Array | undefined;
   const unlessCompared: IndexedLookup = (bytes, start, end) => {
     const name = lookUp(bytes, start, end);
@@ -190,6 +208,7 @@ function inBranch(
   return touched.length === 0 ? NONE : touched.filter((name) => !isEmptied(name, ops));
 }
 
+/** Returns `known` and the indexed spaces that one operation writes to. A nested transaction is judged by its own compares. */
 function touchedBy(op: pb.RequestOp['request'], lookUp: IndexedLookup, known: Names): Names {
   if (op === undefined || op.case === 'requestRange') return known;
   if (op.case === 'requestTxn') return union(known, bypassedByWrite({ txn: op.value }, lookUp));
@@ -215,7 +234,10 @@ function isDefinitionOf(name: Uint8Array, key: Uint8Array): boolean {
   return key.length === name.length + STATE.length && isDefinitionKey(key) && occursAt(name, key, 0);
 }
 
-/** A space without a definition is not indexed, and one without records and entries has the right indexes. */
+/**
+ * Returns whether the operations delete the definition of a space, or all its records and entries. A space without a definition is not
+ * indexed, and one without records and entries has the right indexes.
+ */
 function isEmptied(name: Uint8Array, ops: readonly pb.RequestOp[]): boolean {
   const deletes = deletesOf(ops);
   const isDeleted = (span: Span): boolean => deletes.some((range) => covers(range, span));
