@@ -39,6 +39,7 @@ export interface MemberStatus {
 export interface LogRecording {
   /** Member IDs: first the leader, then its followers. */
   readonly members: readonly string[];
+  /** The frames of the recording, oldest first. */
   readonly moments: readonly RecordingFrame[];
 }
 
@@ -70,7 +71,7 @@ export interface ClusterStatus {
   readonly leaderlessMs?: number;
   readonly members: readonly MemberStatus[];
   readonly membership?: ClusterCondition['membership'];
-  /** Each new recording is included in exactly one status. */
+  /** A recording of replication for the dashboard to play in slow motion. Each new one is included in exactly one status. */
   readonly film?: LogRecording;
 }
 
@@ -143,14 +144,15 @@ export function roleOf({ role, heardMsAgo = Infinity, isNew }: MemberStatus): Ro
  */
 export function conditionOf(from: string, { members, leaderlessMs, membership }: ClusterStatus, goneMs?: number): ClusterCondition {
   const responding = members.filter((member) => roleOf(member) !== 'silent');
-  const leaderLacks = responding.find(({ role }) => role === 'leader')?.cannotReach;
-  const ownLacks = members.find(({ name }) => name === from)?.cannotReach ?? [];
+  const unreachableFromLeader = responding.find(({ role }) => role === 'leader')?.cannotReach;
+  const unreachableFromReporter = members.find(({ name }) => name === from)?.cannotReach ?? [];
   const conditions = members.map((member): MemberCondition => {
     const { name, host, peerAddress, isVoter, isNew, isDiskSlow = false, isUnfit, cannotReach } = member;
     const identity = { name, host, peerAddress, isVoter, isNew };
     if (responding.includes(member)) return { ...identity, role: member.role, isDiskSlow, cannotReach };
-    // If only the reporting member misses it, the fault is in their link, as the other members report too.
-    const servesLeader = ownLacks.includes(name) && leaderLacks?.includes(name) === false && isUnfit === false;
+    // The member has not responded. If only the reporting member cannot reach it, while the leader can and considers it fit, the fault
+    // is in the link between the two. The member then keeps its role, as it does in the reports of the other members.
+    const servesLeader = unreachableFromReporter.includes(name) && unreachableFromLeader?.includes(name) === false && isUnfit === false;
     return { ...identity, role: servesLeader ? member.role : 'silent' };
   });
   return {

@@ -59,6 +59,10 @@ export function summarizeCluster(cluster: ClusterCondition): HealthSummary {
   return { ...health, detail: [...health.detail, ...progress], steps: [...warnings, ...health.steps] };
 }
 
+/**
+ * Picks the first case that applies: the reporting member is unreachable, there is no leader, nothing is wrong, or there are faults.
+ * The headline of the last case says whether writes are blocked, and then lists the faults.
+ */
 function summarizeHealth(cluster: ClusterCondition): HealthSummary {
   const { seenFrom, goneMs, members, leaderlessMs } = cluster;
   if (goneMs !== undefined)
@@ -131,7 +135,8 @@ function leaderless(members: readonly MemberCondition[], forMs: number, seenFrom
   if (forMs <= ELECTION_MS) return summary([plain('No leader yet.')], 'An election is in progress. Writes are delayed, not lost.');
   const voters = members.filter(({ isVoter }) => isVoter);
   const silent = voters.filter(({ role }) => role === 'silent').map(({ name }) => name);
-  const [needed, reachable] = [quorumSize(members), voters.length - silent.length];
+  const needed = quorumSize(members);
+  const reachable = voters.length - silent.length;
   const headline = [danger('No leader. Writes are blocked.')];
   const quorumNote = `Quorum requires ${needed} of ${voters.length} members, and ${reachable} ${reachable === 1 ? 'is' : 'are'} reachable.`;
   // A member cannot tell a lost quorum from its own isolation.
@@ -143,7 +148,7 @@ function leaderless(members: readonly MemberCondition[], forMs: number, seenFrom
   return summary(headline, `${quorumNote} Check connectivity between ${formatList(voters.map(({ peerAddress }) => peerAddress))}.`);
 }
 
-/** Drops repeated reports, and a NOSPACE alarm whose member names the cause. */
+/** Drops repeated reports. It also drops a NOSPACE alarm if the same member reports its cause, which is a full disk or a reached quota. */
 function distinct(problems: readonly Problem[]): Problem[] {
   const hasCause = (name: string): boolean =>
     problems.some(({ kind, member }) => member === name && (kind === 'quota' || kind === 'disk-full'));
@@ -162,6 +167,7 @@ function problemHeadlines(problems: readonly Problem[]): Span[] {
 
 const PLURALS: Readonly<Record<string, string>> = { is: 'are', has: 'have', reports: 'report', its: 'their' };
 
+/** Returns the names followed by the predicate, such as "n1 is unreachable", which it puts in the plural for several names. */
 function subject(names: readonly string[], predicate: string): string {
   const sorted = names.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }));
   return `${formatList(sorted)} ${names.length === 1 ? predicate : predicate.replace(/\w+/g, (word) => PLURALS[word] ?? word)}`;
@@ -171,9 +177,12 @@ function remedyStep({ member, text }: Problem): Span[] {
   return step(text.startsWith(`member ${member} `) ? text : `on ${member}, ${text}`);
 }
 
+/** Matches a quoted `distrokv` command or a flag. It captures the match, so `split` returns those at the odd indexes. */
+const COMMAND_OR_FLAG = /("distrokv [^"]*"|(?<= )--[\w-]+)/;
+
 /** Turns a line of a member's status into a sentence, in which flags and quoted commands are code. */
 function step(line: string): Span[] {
-  const parts = `${line.charAt(0).toUpperCase()}${line.slice(1)}.`.split(/("distrokv [^"]*"|(?<= )--[\w-]+)/);
+  const parts = `${line.charAt(0).toUpperCase()}${line.slice(1)}.`.split(COMMAND_OR_FLAG);
   return parts.map((part, i) => (i % 2 === 0 ? plain(part) : code(part)));
 }
 
@@ -181,6 +190,7 @@ function step(line: string): Span[] {
 function brokenLinks(members: readonly MemberCondition[]): { readonly name: string; readonly peers: readonly string[] }[] {
   const running = members.filter(({ role }) => role !== 'silent');
   return running.flatMap(({ name, cannotReach = [] }, i) => {
+    // If both members report the link, it is listed under the earlier one.
     const peers = running.filter((peer, j) => cannotReach.includes(peer.name) && (j > i || !peer.cannotReach?.includes(name)));
     return peers.length === 0 ? [] : [{ name, peers: peers.map((peer) => peer.name) }];
   });
@@ -228,13 +238,14 @@ function describeBlock(leader: MemberCondition, problems: readonly Problem[]): s
 
 function describeImpact(members: readonly MemberCondition[], problems: readonly Problem[]): string {
   if (problems.some((problem) => problemRow(problem).effect === 'no-puts')) return 'Puts are rejected, but reads and deletes still work.';
-  const [fit, quorum] = [votersWithout(members, problems, 'unfit', 'no-acks'), quorumSize(members)];
+  const fit = votersWithout(members, problems, 'unfit', 'no-acks');
+  const quorum = quorumSize(members);
   const tolerance = fit.length - quorum;
   if (tolerance <= 0)
     return `Writes continue, but the cluster cannot tolerate ${fit.length === 1 && quorum === 1 ? 'a' : 'another'} failure.`;
   const indispensable = indispensableVoters(fit, quorum);
   if (indispensable.length > 0) return `Writes continue, but the others cannot form a majority without ${formatList(indispensable, 'or')}.`;
-  // With broken links, only single failures have been examined.
+  // `indispensableVoters` has examined only single failures, so with broken links no more than one is promised.
   const isOne = tolerance === 1 || brokenLinks(fit).length > 0;
   return `Writes continue, and the cluster can tolerate ${isOne ? 'one more failure' : `${numeral(tolerance)} more failures`}.`;
 }

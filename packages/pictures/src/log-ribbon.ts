@@ -24,6 +24,10 @@ export interface RibbonScale {
 
 const GAP = 6;
 const RIBBON_HEIGHT = 60;
+/** The width at the left that is kept free for the text of `farBehind`. */
+const FAR_BEHIND_WIDTH = 260;
+/** The width that the label "in flight" needs to the right of the commit line. */
+const IN_FLIGHT_WIDTH = 70;
 
 /** Draws one member's ribbon. If `log` is a string, it is shown as the reason that the position is unknown. */
 export function ribbon(log: LogPosition | string, scale: RibbonScale, label: string): Shape {
@@ -41,7 +45,7 @@ export function ribbon(log: LogPosition | string, scale: RibbonScale, label: str
     const x = xOf(index, scale);
     const state = stateOf(index, log);
     if (state !== undefined) cells.push(entryCell({ x, y, state }));
-    else if (!isOffScreen || x > 260) cells.push(missing(x, y));
+    else if (!isOffScreen || x > FAR_BEHIND_WIDTH) cells.push(missing(x, y));
   }
   const end = isOffScreen && newest > 0 ? farBehind(newest - log.last) : undefined;
   return picture({ width, height: RIBBON_HEIGHT, label }, ...cells, end, line);
@@ -51,7 +55,7 @@ export function ribbon(log: LogPosition | string, scale: RibbonScale, label: str
 export function ribbonRuler(scale: RibbonScale, quorum: string): Shape {
   const x = commitX(scale);
   const textStyle = { y: 14, 'font-size': 12 };
-  const labelFits = scale.width - x > 70;
+  const labelFits = scale.width - x > IN_FLIGHT_WIDTH;
   return picture(
     { width: scale.width, height: 24 },
     shape('text', { x: x - 8, ...textStyle, fill: 'var(--ink)', 'text-anchor': 'end' }, `committed on ${quorum}`),
@@ -72,6 +76,7 @@ function cellsIn(width: number): number {
   return Math.max(1, Math.floor((width + GAP) / (CELL_WIDTH + GAP)));
 }
 
+/** Returns the distance from one cell to the next, which is stretched so that the cells fill `width`. */
 function stepIn(width: number): number {
   return (width + GAP) / cellsIn(width);
 }
@@ -92,10 +97,12 @@ function commitLine(scale: RibbonScale, from: number, to: number): Shape {
   return shape('path', { d: `M${commitX(scale).toFixed(1)} ${from}V${to}`, stroke: 'var(--ink)', 'stroke-width': 1.5 });
 }
 
+/** Draws a dot in place of an entry that the member does not have. */
 function missing(x: number, y: number): Shape {
   return shape('rect', { x: x + CELL_WIDTH / 2 - 1, y: y + CELL_HEIGHT - 3, width: 2, height: 2, fill: 'var(--quiet)', opacity: 0.7 });
 }
 
+/** Draws an arrow and a text for a member whose log ends before the first cell. */
 function farBehind(entries: number): Shape {
   const arrow = shape('path', { d: 'M8 25l-6 5 6 5', fill: 'none', stroke: 'var(--danger)', 'stroke-width': 2 });
   const text = `log is ${formatNumber(entries)} entries behind`;

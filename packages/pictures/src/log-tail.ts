@@ -28,10 +28,12 @@ const INDEX_HEIGHT = 13;
 
 export function tail(member: LogTail, { newest, cells, leader }: TailScale, label: string): Shape {
   const { last } = member.log;
+  // All members normally show the same indexes, from `aligned` to `newest`, so that their cells line up. A member that is too far
+  // behind for that shows its own last entries instead, followed by how far behind it is.
   const aligned = Math.max(1, newest - cells + 1);
   const first = Math.min(aligned, Math.max(1, last - MIN_SHOWN + 1));
   const end = first === aligned ? Math.max(newest, 1) : last;
-  // An index of more than three digits is wider than its cell.
+  // An index of more than three digits is wider than its cell. Then only some cells get a label, and none at either edge.
   const labelEvery = Math.ceil(String(newest).length / 3);
   const drawn: Shape[] = [];
   for (let index = first; index <= end; index++) {
@@ -61,6 +63,10 @@ function termOf(index: number, terms: LogTail['terms']): number | undefined {
   return terms.findLast(([from]) => from <= index)?.[1];
 }
 
+/**
+ * Returns whether an entry conflicts with the leader's log: the leader has another term at its index, or the leader's log ends before
+ * it with a later term.
+ */
 function isReplaced(index: number, term: number | undefined, leader: LogTail | undefined): boolean {
   if (leader === undefined || term === undefined) return false;
   if (index > leader.log.last) return term < (leader.terms.at(-1)?.[1] ?? 0);

@@ -36,7 +36,9 @@ const BASELINE_HEIGHT = 2;
 export function levelRows(tables: readonly TableBar[], compactedPercent?: number): LevelRow[] {
   const scale = scaleOf(tables);
   const inputs = tables.filter(({ isMerging }) => isMerging);
-  const [from, to] = [Math.min(...inputs.map((table) => scale(table.from))), Math.max(...inputs.map((table) => scale(table.to)))];
+  const from = Math.min(...inputs.map((table) => scale(table.from)));
+  const to = Math.max(...inputs.map((table) => scale(table.to)));
+  // The position on the key scale up to which the running compaction has read its inputs.
   const front = from + ((to - from) * (compactedPercent ?? 0)) / 100;
   const levels = [...new Set(tables.map(({ level }) => level))].sort((a, b) => a - b);
   return levels.map((level) => {
@@ -110,6 +112,9 @@ function scaleOf(tables: readonly TableBar[]): KeyScale {
   const bounds = [...new Set(tables.flatMap(({ from, to }) => [from, to]))].sort((a, b) => (a < b ? -1 : 1));
   const indexes = new Map(bounds.map((bound, i) => [bound, i]));
   const spans = tables.map(({ from, to, bytes }) => ({ start: indexes.get(from) ?? 0, end: indexes.get(to) ?? 0, bytes }));
+  // `widths[i]` estimates the bytes between the bounds `i` and `i + 1`. In each round, every table spreads its bytes over the intervals
+  // that it covers, in proportion to their widths. `change` has the differences between the factors of adjacent intervals, so its
+  // prefix sums are the factors by which the widths grow.
   let widths = bounds.map(() => 1);
   for (let round = 0; round < ROUNDS; round++) {
     const sums = prefixSums(widths);

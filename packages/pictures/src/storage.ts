@@ -17,7 +17,9 @@ export interface StorageTable {
 
 /** The response to `GET /dashboard/storage`. */
 export interface StorageReport {
+  /** The name of the reporting member. */
   readonly from: string;
+  /** The free space on its disk. */
   readonly freeBytes?: number;
   /** Estimates of the two parts of the store's size. Undefined if the store could not be read. */
   readonly liveBytes?: number;
@@ -36,8 +38,11 @@ export interface StorageReport {
   readonly memtableBytes: number;
   /** The size at which a memtable is flushed. */
   readonly memtableLimitBytes: number;
+  /** In bytes: the engine's memory limit, and what its block cache, its row cache and the indexes of its SSTables take. */
   readonly memory: { readonly limit: number; readonly blocks: number; readonly rows: number; readonly indexes: number };
+  /** The bytes that flushes and ingestion have added to the store. */
   readonly arrivedBytes: number;
+  /** The bytes of all files written, including compaction output. Divided by `arrivedBytes`, this is the write amplification. */
   readonly writtenBytes: number;
   /** The total duration of write stalls caused by compaction falling behind, since the member started. */
   readonly delayMs: number;
