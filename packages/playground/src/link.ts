@@ -3,10 +3,16 @@
 import type { Fault } from '@distrokv/sim';
 import type { Scene, SceneSettings } from './scene.ts';
 
+/** Tells an encoded scene from the name of a lesson. */
 const PREFIX = '~';
 /** No legitimate scene needs a longer link. */
 const MAX_LINK_LENGTH = 20_000;
 const MAX_SCENE_BYTES = 200_000;
+/** The latest simulated time that a scene may name, which is one hour. */
+const MAX_TIME_MS = 3_600_000;
+/** In place of a machine's index, this means the current leader. It is the simulator's `LEADER`. */
+const LEADER = -1;
+const MAX_FAULTS = 1000;
 
 export class LinkError extends Error {
   override readonly name = 'LinkError';
@@ -61,7 +67,7 @@ const isRange = (value: unknown): boolean =>
   Array.isArray(value) && value.length === 2 && isBetween(value[0], 0, 10_000) && isBetween(value[1], value[0] as number, 10_000);
 
 const isGuest = (value: SceneSettings['guest'] | null): boolean =>
-  isIntegerBetween(value?.comesMs, 0, 3_600_000) && isIntegerBetween(value?.ttlSeconds, 1, 3600);
+  isIntegerBetween(value?.comesMs, 0, MAX_TIME_MS) && isIntegerBetween(value?.ttlSeconds, 1, 3600);
 
 /** One validator for each field of the settings. */
 const VALIDATORS: Readonly<Record<keyof SceneSettings, (value: unknown) => boolean>> = {
@@ -107,11 +113,12 @@ const FAULT_KINDS: ReadonlySet<string> = new Set<Fault['kind']>([
 function validateScene(scene: unknown): Scene {
   const { setting, faults } = (scene ?? {}) as Partial<Scene>;
   const validators = Object.entries(VALIDATORS) as [keyof SceneSettings, (value: unknown) => boolean][];
+  // `seed` and `members` are required. The other settings are checked only if they are present.
   const invalid = validators.find(
     ([name, isValid]) => (setting?.[name] !== undefined || name === 'seed' || name === 'members') && !isValid(setting?.[name]),
   );
   if (invalid) throw new LinkError(`The scene in this link has an invalid “${invalid[0]}” setting.`);
-  if (!Array.isArray(faults) || faults.length > 1000) throw new LinkError('The scene in this link has no valid fault list.');
+  if (!Array.isArray(faults) || faults.length > MAX_FAULTS) throw new LinkError('The scene in this link has no valid fault list.');
   const { members, spare = 0 } = setting as SceneSettings;
   let lastMs = 0;
   for (const fault of faults) {
@@ -128,10 +135,10 @@ function validateScene(scene: unknown): Scene {
 function isFault(fault: unknown, machines: number): fault is Fault {
   if (typeof fault !== 'object' || fault === null) return false;
   const { kind, atMs, ...fields } = fault as Record<string, unknown>;
-  if (!FAULT_KINDS.has(String(kind)) || !isIntegerBetween(atMs, 0, 3_600_000)) return false;
+  if (!FAULT_KINDS.has(String(kind)) || !isIntegerBetween(atMs, 0, MAX_TIME_MS)) return false;
   return Object.entries(fields).every(([name, value]) => {
     const all: unknown[] = Array.isArray(value) ? value : [value];
-    if (['machine', 'from', 'to', 'friends'].includes(name)) return all.every((each) => isIntegerBetween(each, -1, machines - 1));
+    if (['machine', 'from', 'to', 'friends'].includes(name)) return all.every((each) => isIntegerBetween(each, LEADER, machines - 1));
     return all.every((each) => typeof each === 'string' || typeof each === 'boolean' || isBetween(each, 0, 2 ** 31 - 1));
   });
 }

@@ -24,6 +24,7 @@ export interface RecordedMessage extends Stroke {
   readonly number: number;
   readonly description: string;
   readonly isProbe: boolean;
+  /** When the message was lost. Undefined if it arrives. */
   lostMs: number | undefined;
   lostBefore: number | undefined;
 }
@@ -54,9 +55,14 @@ export interface CutInterval {
   readonly links: readonly Link[];
 }
 
+/**
+ * The worker's events, sorted into one list for each kind, each in the order of simulated time. A query finds its start by binary
+ * search. When the user injects a fault in the past, `truncateAfter` drops the rest of the run, and the events of the new run follow.
+ */
 export class Recording {
   #messages: RecordedMessage[] = [];
   readonly #messagesByNumber = new Map<number, RecordedMessage>();
+  /** For each member, a snapshot of its state at each moment at which that was reported. */
   readonly #views: Timestamped<MemberView>[][] = [];
   #operations: Operation[] = [];
   /** Long-lived operations such as watches. They are kept separately because MAX_OPERATION_MS does not bound them. */
@@ -90,10 +96,11 @@ export class Recording {
   add(events: readonly RecordingEvent[]): void {
     for (const event of events) this.#add(event);
     if (this.#messages.length <= MAX_MESSAGES) return;
+    // The oldest quarter goes at once.
     for (const { number } of this.#messages.splice(0, MAX_MESSAGES / 4)) this.#messagesByNumber.delete(number);
   }
 
-  /** Discards everything that happened after `ms`. */
+  /** Discards everything that happened after `ms`. A negative time also forgets the members and the clients. */
   truncateAfter(ms: number): void {
     if (ms < 0) this.#clients = this.#views.length = 0;
     for (const { number, atMs } of this.#messages) if (atMs > ms) this.#messagesByNumber.delete(number);
@@ -140,11 +147,12 @@ export class Recording {
     return this.#delayedLinks[upperBound(this.#delayedLinks, ms) - 1]?.value ?? [];
   }
 
-  /** It is false for a message that was discarded with the rest of its run. */
+  /** Returns false for a message that has been discarded, even if a later run has one with the same number. */
   has(message: RecordedMessage): boolean {
     return this.#messagesByNumber.get(message.number) === message;
   }
 
+  /** Returns the messages that are in flight at some moment of a time range. */
   messages(fromMs: number, toMs: number): readonly RecordedMessage[] {
     const sent = this.#messages;
     const found: RecordedMessage[] = [];
@@ -194,6 +202,7 @@ export class Recording {
     return next.length === 0 ? undefined : Math.min(...next);
   }
 
+  /** Like `nextAfter`, but backward. */
   lastBefore(ms: number): number | undefined {
     const last = this.#views.flatMap((views) => views.findLast(({ atMs }) => atMs < ms)?.atMs ?? []);
     const message = this.#messages.findLast(({ atMs, kind }) => atMs < ms && kind !== 'heartbeat' && kind !== 'other')?.atMs;
@@ -221,7 +230,10 @@ export class Recording {
       }
       case 'lost': {
         const sent = this.#messagesByNumber.get(event.number);
-        if (sent) [sent.lostMs, sent.lostBefore] = [event.atMs, event.lostBefore];
+        if (sent) {
+          sent.lostMs = event.atMs;
+          sent.lostBefore = event.lostBefore;
+        }
         return;
       }
       case 'link':

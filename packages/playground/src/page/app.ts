@@ -57,6 +57,7 @@ export function App(props: AppProps): ComponentChild {
   );
 }
 
+/** Shows the tour or the simulation. If an error has left nothing to show, it shows that error instead. */
 function Content(props: AppProps): ComponentChild {
   const { player, tour, isNarrow } = props;
   const { recording, error } = player;
@@ -64,9 +65,18 @@ function Content(props: AppProps): ComponentChild {
   return recording.members > 0 ? h(Simulation, props) : error !== undefined && h(CheckerStatus, props);
 }
 
+/** The width of the column of members, and the gap on each side of the timeline. They must match page.css. */
+const MEMBERS_WIDTH = 180;
+const COLUMN_GAP = 20;
+const MIN_TIMELINE_WIDTH = 200;
+
+/** Returns how many entries of each member's log are shown, and the width that this leaves for the timeline. */
 function layoutOf({ width, isNarrow }: AppProps): { readonly cells: number; readonly timelineWidth: number } {
   const cells = isNarrow ? 12 : 9;
-  return { cells, timelineWidth: Math.max(200, isNarrow ? width : width - 180 - tailWidth(cells) - 2 * 20) };
+  return {
+    cells,
+    timelineWidth: Math.max(MIN_TIMELINE_WIDTH, isNarrow ? width : width - MEMBERS_WIDTH - tailWidth(cells) - 2 * COLUMN_GAP),
+  };
 }
 
 function Simulation(props: AppProps): ComponentChild {
@@ -143,6 +153,7 @@ function Controls({ player }: AppProps): ComponentChild {
       {},
       'Speed',
       h('input', {
+        // The slider is logarithmic, from a thousandth of real time to a thousand times.
         type: 'range',
         min: -3,
         max: 3,
@@ -179,6 +190,7 @@ function CheckerStatus({ player }: AppProps): ComponentChild {
   if (player.error !== undefined)
     return h('p', { class: 'checker danger', role: 'alert' }, `The simulation stopped with an error: ${player.error}`);
   if (violation !== undefined) return h('p', { class: 'checker danger', role: 'alert' }, `Violation found: ${violation}`);
+  // Without a scene, the player replays a recording file.
   if (player.scene === undefined && !player.isComplete)
     return h('p', { class: 'checker' }, 'The checkers run when the replay has finished. After that, you can inject faults.');
   if (player.scene === undefined) return h('p', { class: 'checker' }, `No violations: ${count(writes + reads, 'response')} checked.`);
@@ -187,13 +199,16 @@ function CheckerStatus({ player }: AppProps): ComponentChild {
 
 const count = (number: number, noun: string): string => `${number} ${noun}${number === 1 ? '' : 's'}`;
 
-/** Buttons that inject faults into the selected member and its links. Hiding them would move the timeline below. */
+/**
+ * Buttons that inject faults into the selected member and its links. They are disabled and not hidden when no fault can be injected,
+ * because hiding them would move the timeline below.
+ */
 function FaultPanel({ player, selectedMember }: AppProps): ComponentChild {
   const { recording, atMs } = player;
   const view = recording.viewAt(selectedMember, atMs);
   const buttons = (actions: readonly FaultAction[]): ComponentChild[] =>
     actions.map(({ name, fault, hint }) =>
-      // After the first click of a double click, the button may already be the opposite one.
+      // `detail` counts the clicks. The second of a double click is ignored, because the first may have turned Kill into Start.
       h(
         'button',
         { title: hint, disabled: !player.isEditable, onClick: ({ detail }: MouseEvent) => detail < 2 && player.inject(fault) },
@@ -233,6 +248,7 @@ function Message({
   const { number, from, to, description, atMs, arrivesMs, lostMs } = message;
   const latency = lostMs === undefined ? `${(arrivesMs - atMs).toFixed(1)} ms` : 'lost';
   const drop = (): void => {
+    // The player replaces `atMs` with the position of the playhead.
     const fault: Fault = { kind: 'lose-message', atMs: 0, number };
     player.goTo(Math.floor(atMs));
     player.inject(fault);

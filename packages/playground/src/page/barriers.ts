@@ -11,17 +11,20 @@ export function barriersOf({ fromMs, toMs, links }: CutInterval, members: number
   const all = Array.from({ length: members }, (_, member) => member);
   const isCut = (from: number, to: number): boolean => links.some((link) => link.from === from && link.to === to);
   const sidesOf = (row: number): [number[], number[]] => [all.slice(0, row + 1), all.slice(row + 1)];
-  const gaps = all.slice(0, -1);
-  const walls = gaps.filter((row) => {
+  const rowsWithGapBelow = all.slice(0, -1);
+  // A wall is a gap at which every member above is cut off from every member below, in both directions. It is named by the row above
+  // it.
+  const walls = rowsWithGapBelow.filter((row) => {
     const [upper, lower] = sidesOf(row);
     return upper.every((a) => lower.every((b) => isCut(a, b) && isCut(b, a)));
   });
+  // Names a cut link with the directions that are cut. A link that crosses a wall needs no name.
   const describe = ({ from, to }: Link): string[] => {
     if (walls.some((row) => from <= row && row < to)) return [];
     const [down, up] = [isCut(from, to), isCut(to, from)];
     return down || up ? [`${nameOf(from)} ${down && up ? '↔' : down ? '→' : '←'} ${nameOf(to)}`] : [];
   };
-  return gaps.flatMap((row): Barrier[] => {
+  return rowsWithGapBelow.flatMap((row): Barrier[] => {
     const place = { belowRow: row, fromMs, toMs };
     if (walls.includes(row)) return [{ ...place, isComplete: true, text: 'partition' }];
     const names = sidesOf(row)[1].flatMap((to) => describe({ from: row, to }));

@@ -7,6 +7,7 @@ import { barriersOf, nameOf } from './barriers.ts';
 import { messageLabels } from './message-labels.ts';
 import { renderShape } from './render-shape.ts';
 
+/** A point in a run: the timeline shows the `windowMs` of simulated time that end at the playhead, `atMs`. */
 export interface Moment {
   readonly recording: Recording;
   readonly atMs: number;
@@ -15,6 +16,7 @@ export interface Moment {
 
 export interface ClusterProps extends Moment {
   readonly width: number;
+  /** How many entries of each member's log are shown. */
   readonly cells: number;
   readonly isNarrow: boolean;
   readonly selectedMember: number;
@@ -50,22 +52,26 @@ export function viewsAt({ recording, atMs }: Omit<Moment, 'windowMs'>): (MemberV
 
 /** Notes from these sources are drawn as markers on the timeline. */
 const MARKED_SOURCES: readonly string[] = ['fault', 'guest', 'watcher'];
-/** So are these, because the strokes of a snapshot do not show when it begins and ends. */
+/** Notes with this text are markers too, because the messages of a snapshot do not show when it begins and ends. */
 const MARKED_TEXT = /^(sending|received) a snapshot/;
 
 /** In a window at least this wide, heartbeats and minor messages are hidden to keep the timeline readable. */
 const CROWDED_MS = 5000;
 
-/** A paused member is not among these, because its messages wait for it. */
+/** The states in which no process receives a message. A paused member is not among these, because its messages wait for it. */
 const WITHOUT_PROCESS: readonly (MemberView['state'] | undefined)[] = ['down', 'retired', 'not-joined'];
 
-/** The network takes a message to a machine, and does not know whether a process is there to receive it. */
+/** Marks a message as lost if no process was there to receive it. The simulated network only takes it to the machine, and does not know. */
 function lostIfUnreceived(recording: Recording, sent: RecordedMessage): RecordedMessage {
   const isUnreceived = sent.lostMs === undefined && WITHOUT_PROCESS.includes(recording.viewAt(sent.to, sent.arrivesMs)?.state);
   return isUnreceived ? { ...sent, lostMs: sent.arrivesMs, lostBefore: sent.to } : sent;
 }
 
-/** Probes are left out, because they are no part of Raft, and would look like the heartbeats of a leader. */
+/**
+ * Collects what the timeline draws: a row of states for each member, a stroke for each message, barriers for cut links, bars for client
+ * operations, and markers (`cuts`) for elections and notes. Probes are left out, because they are no part of Raft, and would look like
+ * the heartbeats of a leader.
+ */
 export function timelineAt({
   recording,
   atMs,
@@ -111,6 +117,7 @@ export function Cluster(props: ClusterProps): ComponentChild {
   const { width, cells, selectedMember, onMember, recording } = props;
   const views = viewsAt(props);
   const newest = Math.max(0, ...views.map((view) => view?.last ?? 0));
+  // A deposed leader may not know it yet, so the logs are compared with that of the leader with the highest term.
   const leading = views.filter((view) => view?.state === 'up' && view.role === 'leader').sort((a, b) => (b?.term ?? 0) - (a?.term ?? 0))[0];
   const scale = { newest, cells, leader: leading && tailOf(leading) };
   const data = timelineAt(props);
@@ -150,6 +157,9 @@ export function Cluster(props: ClusterProps): ComponentChild {
   );
 }
 
+/** A pointer that moves further than this many pixels while it is down drags, and does not click. */
+const MAX_CLICK_PIXELS = 4;
+
 /** A click selects the nearest message, and a drag scrolls through time. */
 function pointerHandlers(
   { width, windowMs, onMessage, onScroll }: ClusterProps,
@@ -159,15 +169,17 @@ function pointerHandlers(
     onPointerDown: (event) => {
       const area = event.currentTarget as HTMLElement;
       const { left, top } = area.getBoundingClientRect();
-      let [lastX, moved] = [event.clientX, 0];
+      let lastX = event.clientX;
+      let moved = 0;
       const move = ({ clientX }: PointerEvent): void => {
         moved += Math.abs(clientX - lastX);
-        if (moved > 4) onScroll(((lastX - clientX) / width) * windowMs);
+        if (moved > MAX_CLICK_PIXELS) onScroll(((lastX - clientX) / width) * windowMs);
         lastX = clientX;
       };
       const end = (): void => {
         area.removeEventListener('pointermove', move);
-        if (moved <= 4) onMessage(strokeAt(data, width, event.clientX - left, event.clientY - top) as RecordedMessage | undefined);
+        if (moved <= MAX_CLICK_PIXELS)
+          onMessage(strokeAt(data, width, event.clientX - left, event.clientY - top) as RecordedMessage | undefined);
       };
       area.setPointerCapture(event.pointerId);
       area.addEventListener('pointermove', move);

@@ -3,7 +3,10 @@ import { type Timeline, timelineRowY } from '@distrokv/pictures';
 import { type ComponentChild, h } from 'preact';
 import type { RecordedMessage } from '../recording.ts';
 
-/** A stroke can carry several messages. The first pattern that matches names it. */
+/**
+ * Patterns in the simulator's description of a message, with their labels. A stroke, which is one line on the timeline, can carry
+ * several messages. The first pattern that matches names it.
+ */
 const NAMES: readonly (readonly [RegExp, string])[] = [
   [/request-vote /, 'vote?'],
   [/pre-vote /, 'pre-vote?'],
@@ -29,6 +32,7 @@ interface Label {
 const overlap = (a: Label, b: Label): boolean =>
   Math.abs(a.y - b.y) <= LINE_HEIGHT && Math.abs(a.x - b.x) <= ((a.name.length + b.name.length) * CHAR_WIDTH) / 2;
 
+/** Places each label on its stroke, at the first of `OFFSETS` where it overlaps no earlier label. A label that fits nowhere is left out. */
 export function messageLabels({ fromMs, toMs, strokes }: Timeline, width: number): ComponentChild[] {
   const scale = width / (toMs - fromMs);
   if (scale < MIN_PIXELS_PER_MS) return [];
@@ -36,17 +40,17 @@ export function messageLabels({ fromMs, toMs, strokes }: Timeline, width: number
   for (const { from, to, atMs, arrivesMs, lostMs, description } of strokes as readonly RecordedMessage[]) {
     const name = NAMES.find(([pattern]) => pattern.test(description))?.[1];
     if (name === undefined || lostMs !== undefined) continue;
-    const rise = timelineRowY(to) - timelineRowY(from);
-    const half = (name.length * CHAR_WIDTH) / 2;
+    const heightToReceiver = timelineRowY(to) - timelineRowY(from);
+    const halfWidth = (name.length * CHAR_WIDTH) / 2;
     const places = OFFSETS.map((offset) => ({
-      x: (atMs - fromMs + ((arrivesMs - atMs) * offset) / Math.abs(rise)) * scale,
-      y: timelineRowY(from) + Math.sign(rise) * offset,
+      x: (atMs - fromMs + ((arrivesMs - atMs) * offset) / Math.abs(heightToReceiver)) * scale,
+      y: timelineRowY(from) + Math.sign(heightToReceiver) * offset,
       name,
     }));
     // The strokes of a broadcast share one label.
     if (placed.some((other) => other.name === name && places.some((each) => overlap(each, other)))) continue;
     const place = places.find((each) => !placed.some((other) => overlap(each, other)));
-    if (place !== undefined && place.x > half && place.x < width - half) placed.push(place);
+    if (place !== undefined && place.x > halfWidth && place.x < width - halfWidth) placed.push(place);
   }
   return placed.map(({ x, y, name }) =>
     h('span', { class: 'message-label', 'aria-hidden': true, style: { left: `${x}px`, top: `${y}px` } }, name),

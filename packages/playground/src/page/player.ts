@@ -1,4 +1,8 @@
 // Playback state. The player moves the playhead and asks the worker to simulate far enough to stay ahead of it.
+//
+// The player shows either a *scene*, which the worker simulates only as far as it is asked to, or the *replay* of a recording file,
+// which the worker runs to its end. A *lesson* is a built-in scene. It guides the playback by slowing down for its *close-ups*, which
+// are short spans such as an election, and by pausing at the end of each.
 import type { Fault, CheckResult, RecordingFile } from '@distrokv/sim';
 import type { Scene } from '../scene.ts';
 import type { FaultPhase, Update, Command } from '../world/protocol.ts';
@@ -16,6 +20,15 @@ const MIN_WINDOW_MS = 40;
 const MAX_WINDOW_MS = 20_000;
 /** How far the simulation runs ahead of the playhead, in real time, so that playback is smooth. */
 const LOOKAHEAD_MS = 60;
+/** The playhead counts as being in the past if it trails the simulation by more than this many lookaheads, and by `MIN_PAST_MS`. */
+const PAST_LOOKAHEADS = 3;
+const MIN_PAST_MS = 25;
+/** A shared scene starts `leadMs` before its last fault or, if it has none, before `defaultMs`. */
+const SHARED_SCENE = { leadMs: 200, defaultMs: 2000, speed: 0.1 } as const;
+/** `actualSpeed` is a moving average over about this much real time. */
+const SPEED_AVERAGE_MS = 500;
+/** A step that finds no next event asks for this much more simulated time, and tries again when it has arrived. */
+const STEP_SEARCH_MS = 20;
 
 export interface PlayerOptions {
   readonly send: (command: Command) => void;
@@ -25,6 +38,7 @@ export interface PlayerOptions {
 export class Player {
   readonly recording: Recording = new Recording();
   readonly #options: PlayerOptions;
+  /** Undefined during a replay. */
   scene: Scene | undefined;
   checkResult: CheckResult = { violation: undefined, writes: 0, reads: 0 };
   /** The error that stopped the worker, if any. */
@@ -38,11 +52,15 @@ export class Player {
   atMs = 0;
   /** How far the simulation has run. */
   simulatedMs = 0;
+  /** The part of a finished replay that accepts faults. */
   #faultPhase: FaultPhase | undefined;
   /** The features that keep the current recording file from running in a browser. */
   #nodeFeatures: readonly string[] | undefined;
+  /** Whether the replay is of a lab, which is an exercise of the course that has run the reader's own code. */
   #isLab = false;
+  /** Whether a replay has reached its end. */
   isComplete = false;
+  /** The simulated time up to which the worker has been asked to run. */
   #requestedMs = 0;
   /** Whether a step is waiting for the simulation to produce the next event. */
   #isStepping = false;
@@ -54,7 +72,10 @@ export class Player {
   #hasOwnFaults = false;
   /** Opens the run again, as it was before the user's faults. */
   #reopen: (() => void) | undefined;
-  /** The worker answers each command that changes the run with a `rewind`, and later with the events of the changed run. */
+  /**
+   * The worker answers each command that changes the run with a `rewind`, which says from when on the recording is void, and later with
+   * the events of the changed run. This counts the rewinds that have not arrived yet.
+   */
   #awaitedRewinds = 0;
   #isAwaitingChange = false;
   /** Until the worker has begun the run that was opened last, its updates belong to the one before. */
@@ -78,7 +99,7 @@ export class Player {
   }
 
   get isInPast(): boolean {
-    return this.atMs < this.simulatedMs - Math.max(25, 3 * LOOKAHEAD_MS * this.speed);
+    return this.atMs < this.simulatedMs - Math.max(MIN_PAST_MS, PAST_LOOKAHEADS * LOOKAHEAD_MS * this.speed);
   }
 
   /** Whether the recording still lacks the effect of the latest fault, for which the worker may have to repeat the whole run. */
@@ -139,8 +160,8 @@ export class Player {
 
   /** Plays the scene of a link from just before its last fault, with a close-up of every election. */
   openShared(scene: Scene): void {
-    this.open(scene, Math.max(0, (scene.faults.at(-1)?.atMs ?? 2000) - 200));
-    this.#lesson = { fromMs: 0, speed: 0.1, closeUps: [] };
+    this.open(scene, Math.max(0, (scene.faults.at(-1)?.atMs ?? SHARED_SCENE.defaultMs) - SHARED_SCENE.leadMs));
+    this.#lesson = { fromMs: 0, speed: SHARED_SCENE.speed, closeUps: [] };
     this.#changedMs = 0;
     this.#reopen = () => this.openShared(scene);
     this.#guideFrom(this.atMs);
@@ -187,7 +208,7 @@ export class Player {
    */
   inject(fault: Fault): void {
     if (!this.isEditable) return;
-    const isHeld = this.closeUp?.toMs === this.atMs;
+    const isPausedByCloseUp = this.closeUp?.toMs === this.atMs;
     this.#changedMs = Math.min(this.#changedMs, this.atMs);
     const isNow = this.scene !== undefined && this.isPlaying && !this.isInPast;
     // A fault happens at a whole millisecond, and shows only if the playhead is there too.
@@ -197,12 +218,14 @@ export class Player {
     this.isComplete = false;
     this.#hasOwnFaults = true;
     this.#change({ kind: isNow ? 'inject-now' : 'inject', fault: { ...fault, atMs } });
-    // The user did not ask for this pause, and wants to see what the fault does.
-    if (isHeld) this.play(true);
+    // The user did not ask for the pause at the end of a close-up, and wants to see what the fault does.
+    if (isPausedByCloseUp) this.play(true);
   }
 
+  /** Applies an update from the worker. */
   receive(update: Update): void {
     if (update.kind === 'rewind') this.#awaitedRewinds--;
+    // A run that has been opened begins with a rewind to -1. Events and other rewinds before that belong to the previous run.
     if (this.#isOpening && (update.kind === 'events' || (update.kind === 'rewind' && update.atMs >= 0))) return;
     if (update.kind === 'error') {
       this.error = update.message;
@@ -234,11 +257,13 @@ export class Player {
     if (this.simulatedMs < Math.floor(before)) return;
     const targetMs = before + elapsedMs * this.speed;
     this.#run(targetMs + LOOKAHEAD_MS * this.speed);
+    // The playhead does not pass the simulation, nor the next edge of a close-up: the speed changes at its start, and playback pauses
+    // at its end.
     const next = this.#isGuided ? this.closeUps.find(({ toMs }) => toMs > before) : undefined;
     const edgeMs = next === undefined ? Infinity : next.fromMs > before ? next.fromMs : next.toMs;
     this.atMs = Math.max(before, Math.min(targetMs, this.simulatedMs, edgeMs));
     const speed = (this.atMs - before) / elapsedMs;
-    this.actualSpeed += (speed - this.actualSpeed) * Math.min(1, elapsedMs / 500);
+    this.actualSpeed += (speed - this.actualSpeed) * Math.min(1, elapsedMs / SPEED_AVERAGE_MS);
     if (this.atMs === next?.toMs) this.isPlaying = false;
     this.#pace();
     this.#options.onChange();
@@ -261,7 +286,7 @@ export class Player {
     this.isPlaying = false;
     const next = this.recording.nextAfter(this.atMs);
     this.#isStepping = next === undefined;
-    if (next === undefined) this.#run(this.simulatedMs + 20);
+    if (next === undefined) this.#run(this.simulatedMs + STEP_SEARCH_MS);
     else this.atMs = next;
     this.#options.onChange();
   }
@@ -272,6 +297,7 @@ export class Player {
     this.goTo(this.recording.lastBefore(this.atMs) ?? 0);
   }
 
+  /** Sends a command that opens a run or changes it. */
   #change(command: Command): void {
     this.#awaitedRewinds++;
     this.#isAwaitingChange = true;
@@ -280,6 +306,7 @@ export class Player {
     this.#options.onChange();
   }
 
+  /** Moves the playhead, and lets the lesson set the speed from there on. */
   #guideFrom(ms: number): void {
     this.#isGuided = true;
     this.atMs = ms;
@@ -288,7 +315,7 @@ export class Player {
     this.#options.onChange();
   }
 
-  /** A close-up plays at the speed at which the timeline is exactly as long. */
+  /** Sets the speed of a guided playback. A close-up plays at the speed at which it exactly fills the timeline. */
   #pace(): void {
     if (!this.#isGuided || this.#lesson === undefined) return;
     const { closeUp } = this;
@@ -296,6 +323,7 @@ export class Player {
     if (speed !== this.speed) this.speed = this.actualSpeed = speed;
   }
 
+  /** Asks the worker to simulate up to `toMs`, unless it has already been asked to. */
   #run(toMs: number): void {
     const requestedMs = Math.ceil(toMs);
     if (requestedMs <= this.#requestedMs) return;

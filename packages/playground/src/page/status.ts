@@ -25,6 +25,10 @@ interface Reach {
   readonly voters: number;
 }
 
+/**
+ * The headline says whether writes can succeed, which depends on whether the leader with the highest term reaches a majority of the
+ * voters. The detail gives the reason, and then lists every fault.
+ */
 export function statusAt(moment: Omit<Moment, 'windowMs'>): Status {
   const members = viewsAt(moment).flatMap((view, index): Member[] =>
     view === undefined || view.state === 'not-joined' ? [] : [{ ...view, index, name: nameOf(index) }],
@@ -33,7 +37,7 @@ export function statusAt(moment: Omit<Moment, 'windowMs'>): Status {
   const running = members.filter(({ state }) => state === 'up');
   const isCut = (a: Member, b: Member): boolean => cuts.some(({ from, to }) => from === a.index && to === b.index);
   const reachOf = (member: Member): Reach | undefined => {
-    // A member of a later term rejects the entries of a leader.
+    // A leader does not count a peer with a later term, which would reject its entries.
     const heeding = running.filter((peer) => member.role !== 'leader' || peer.term <= member.term);
     return reachAmong(
       member,
@@ -47,8 +51,8 @@ export function statusAt(moment: Omit<Moment, 'windowMs'>): Status {
   const notes = [
     ...deposed.map(({ name, term }) => `${name} has not yet learned that its term ${term} is over.`),
     ...faults,
-    ...those(members, ({ state, isWiped }) => state === 'starting' && isWiped !== true, 'is starting', 'are starting'),
-    ...those(members, ({ disk }) => disk === 'slow', 'has a slow disk', 'have slow disks'),
+    ...membersThat(members, ({ state, isWiped }) => state === 'starting' && isWiped !== true, 'is starting', 'are starting'),
+    ...membersThat(members, ({ disk }) => disk === 'slow', 'has a slow disk', 'have slow disks'),
     ...linksThatAre('delayed', moment.recording.delayedLinksAt(moment.atMs)),
   ];
   const status = (headline: readonly Span[], ...sentences: string[]): Status => ({ headline, detail: [...sentences, ...notes].join(' ') });
@@ -94,10 +98,10 @@ function reachAmong({ voters = [] }: Member, peers: readonly Member[]): Reach | 
 /** Describes the faults that can last until somebody repairs them, and keep a cluster from electing a leader. */
 function faultsOf(members: readonly Member[], cuts: readonly Link[]): string[] {
   return [
-    ...those(members, ({ state }) => state === 'down' || state === 'retired', 'is down', 'are down'),
-    ...those(members, ({ state }) => state === 'paused', 'is paused', 'are paused'),
-    ...those(members, ({ disk }) => disk === 'full', 'has a full disk', 'have full disks'),
-    ...those(members, ({ isWiped }) => isWiped === true, 'has an empty disk, and must rejoin', 'have empty disks, and must rejoin'),
+    ...membersThat(members, ({ state }) => state === 'down' || state === 'retired', 'is down', 'are down'),
+    ...membersThat(members, ({ state }) => state === 'paused', 'is paused', 'are paused'),
+    ...membersThat(members, ({ disk }) => disk === 'full', 'has a full disk', 'have full disks'),
+    ...membersThat(members, ({ isWiped }) => isWiped === true, 'has an empty disk, and must rejoin', 'have empty disks, and must rejoin'),
     ...linksThatAre('cut', cuts),
   ];
 }
@@ -109,7 +113,7 @@ function linksThatAre(condition: 'cut' | 'delayed', links: readonly Link[]): str
 }
 
 /** Returns a sentence about the members that match, or none if there are none. */
-function those(members: readonly Member[], matches: (member: Member) => boolean, singular: string, plural: string): string[] {
+function membersThat(members: readonly Member[], matches: (member: Member) => boolean, singular: string, plural: string): string[] {
   const names = members.filter(matches).map(({ name }) => name);
   return names.length === 0 ? [] : [`${formatList(names)} ${names.length === 1 ? singular : plural}.`];
 }

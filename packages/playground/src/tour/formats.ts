@@ -1,12 +1,17 @@
 // Labels the bytes of a put in each format that it passes through. The FORMAT.md files beside the Raft log, `mvcc`
 // and `lsm` specify them. Each function handles only what a plain put without a lease produces.
+//
+// A `FieldReader` gives each label to all bytes that have been read since the previous label. So a read inside the text of a label
+// consumes the bytes that this label describes.
 import { defined, readUint32 } from '@distrokv/base';
 import type { TableContents, TableEntry } from '@distrokv/sim';
 import { type Field, FieldReader } from './field-reader.ts';
 
 // --- gRPC ---
 
-const [DATA, HEADERS] = [0, 1];
+// Two frame types and a flag of HTTP/2.
+const DATA = 0;
+const HEADERS = 1;
 const END_STREAM = 1;
 
 export const requestFields = (bytes: Uint8Array): Field[] => callFields(bytes, ['the headers, with the method’s path'], readPutRequest);
@@ -18,6 +23,7 @@ export const responseFields = (bytes: Uint8Array): Field[] =>
 function callFields(bytes: Uint8Array, headerBlocks: string[], readMessage: (reader: FieldReader) => void): Field[] {
   const reader = new FieldReader(bytes);
   while (reader.remaining > 0) {
+    // The nine bytes of a frame header.
     const [length, type, flags, stream] = [reader.bigEndian(3), reader.bigEndian(1), reader.bigEndian(1), reader.bigEndian(4)];
     const frame = `of ${length} bytes on stream ${stream}${flags & END_STREAM ? ' (the last)' : ''}`;
     if (type === DATA) {
@@ -114,6 +120,7 @@ export function lastRecordFields(segment: Uint8Array): Field[] {
 function readHardState(reader: FieldReader): void {
   if (reader.varint() === 0) return reader.label('the term and the vote have not changed');
   const term = reader.varint();
+  // A vote is a flag and, if that is set, a member ID.
   if (reader.varint() === 1) reader.take(8);
   reader.label(`hard state: term ${term}, the vote, and commit index ${reader.varint()}`);
 }
@@ -142,6 +149,8 @@ export function blockEntryFields({ bytes }: TableContents, { key, blockOffset, p
   const block = new FieldReader(bytes.subarray(blockOffset));
   /** Returns the offset of the next entry. */
   const skipEntry = (): number => {
+    // An entry starts with four varints: the key bytes that it shares with the previous entry, those that follow, the revision, and
+    // twice the value's length with the entry's kind in the lowest bit.
     const [, keyBytes, , lengthAndKind] = [block.varint(), block.varint(), block.varint(), block.varint()];
     block.take(keyBytes + (lengthAndKind >> 1));
     return bytes.length - block.remaining;
@@ -165,6 +174,7 @@ export function blockEntryFields({ bytes }: TableContents, { key, blockOffset, p
 /** Returns the name and size of each section of an SSTable, in file order. */
 export function tableSections({ bytes }: TableContents): [name: string, bytes: number][] {
   const footer = new FieldReader(bytes.subarray(-FOOTER_BYTES));
+  // The size of the data blocks has 64 bits, the low half first.
   const dataBytes = footer.uint32() + footer.uint32() * 2 ** 32;
   const rest = ['Index', 'Bloom filter', 'Index root', 'Properties'].map((name): [string, number] => [name, footer.uint32()]);
   return [['Data blocks', dataBytes], ...rest, ['Footer', FOOTER_BYTES]];

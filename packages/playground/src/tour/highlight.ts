@@ -13,9 +13,11 @@ const KEYWORDS = (
 
 const TOKEN = new RegExp(
   [
+    // A later line of a block comment, a line comment, or a block comment up to its end or that of the line.
     /(?<comment>^\s*\*(?:[ /].*)?$|\/\/.*|\/\*.*?(?:\*\/|$))/.source,
+    // A string in any of the three quotes, a number, or one of three constants.
     /(?<literal>(?<quote>['"`])(?:\\.|.)*?\k<quote>|\b\d[\w.]*|\b(?:true|false|undefined)\b)/.source,
-    // A property may have the name of a keyword.
+    // A property may have the name of a keyword, so a word after `.` or `#`, or before `:`, is not one.
     `(?<keyword>(?<![.#])\\b(?:${KEYWORDS.join('|')})\\b(?!:))`,
   ].join('|'),
   'g',

@@ -35,6 +35,6 @@ export type Update =
     }
   /** The result of `trace-write`, with the events of its run. */
   | { readonly kind: 'write-trace'; readonly trace: WriteTrace; readonly events: readonly RecordingEvent[] }
-  /** Tells the page to discard all events after `atMs`. */
+  /** Tells the page to discard all events after `atMs`, which is -1 when a new run begins. `scene` is undefined for a replay. */
   | { readonly kind: 'rewind'; readonly atMs: number; readonly scene: Scene | undefined }
   | { readonly kind: 'error'; readonly message: string };
