@@ -1,5 +1,9 @@
-// The operations on a job queue that both the SDK and the dashboard perform. They import no codec, because the
-// dashboard's page bundles them and speaks JSON.
+// The operations on a job queue that both the SDK and the dashboard perform: counting its jobs, and retrying those that are *dead*,
+// which have failed for good. They import no codec, because the dashboard's page bundles them and speaks JSON.
+//
+// queue-keys.ts has the layout. An unfinished job has a key in a *lane*, which is the part of `todo/` for one priority or for groups. A
+// running job also has a *claim* in `busy/`. A dead job has a key in `dead/`, or in `dead-steps/` if it has steps, and the *reason* for
+// its failure in `reason/`. The name of a *nested* queue lies in one of these folders, and its keys must not be taken for jobs.
 import { EMPTY, compareBytes, successor, utf8 } from '@distrokv/base';
 import {
   DEFAULT_LANE,
@@ -18,11 +22,11 @@ import { readFailure } from './queue-records.ts';
 
 /** How many dead jobs are read, and then retried, at once. */
 const RETRY_BATCH_JOBS = 20;
-/** A reason includes a stack trace. */
+/** The pages in which reasons are read with their values. They are small, because a reason includes a stack trace. */
 export const REASON_PAGES = { mostKeys: 500, keysOnly: false } as const;
 /** The generated ID of a grouped job: the time of its send, a counter, and random digits. */
 const GROUPED_ID = /^([0-9a-f]{12})[0-9a-f]{20}$/;
-/** The start of 2020. */
+/** The time in an ID is plausible from the start of 2020 until `MAX_CLOCK_SKEW_MS` after the failure of its job. */
 const EARLIEST_SEND_MS = 1_577_836_800_000;
 const MAX_CLOCK_SKEW_MS = 86_400_000;
 
@@ -68,8 +72,12 @@ export async function findLanes(keys: QueueKeys, read: QueueReader, within: KeyR
   }
 }
 
-/** The keys of a nested name that lie between the lanes are skipped at once. */
+/**
+ * Returns where the search for lanes continues after a key that is not a job, such as one of a nested queue. If the key lies between
+ * the ranges that can hold lanes, the search skips to the next of them.
+ */
 function afterForeignKey(keys: QueueKeys, key: Uint8Array): Uint8Array {
+  // The lanes `k<priority>/`. A priority starts with a minus sign or a digit, and the colon follows the digits.
   const stepPriorities = { key: utf8(keys.lanePrefix('k-')), rangeEnd: utf8(keys.lanePrefix('k:')) };
   const ranges = [keys.laneRange(GROUP_LANE), stepPriorities, keys.laneRange(STEP_GROUP_LANE), keys.priorityLanes];
   const next = ranges.find(({ rangeEnd }) => compareBytes(key, rangeEnd) < 0)?.key;
@@ -99,13 +107,16 @@ export async function readJobCounts(keys: QueueKeys, readLatest: QueueReader, no
     return nested;
   };
   const running = claims === 0 ? 0 : claims - (await countNested('busy'));
+  // A client that uses no steps counts `dead-steps/` only if `dead/` does not account for all reasons.
   const withSteps = keys.hasSteps || reasons > deadKeys ? await count(keys.range('dead-steps')) : 0;
-  // Dead jobs can be many, so their keys are read only if some lack a reason.
+  // Dead jobs can be many, so their keys are read only if their number differs from that of the reasons. The count then leaves out the
+  // keys of nested queues, and the keys in `dead-steps/` that have no reason.
   const dead =
     deadKeys + withSteps === reasons
       ? reasons
       : deadKeys - (await countNested('dead')) + (withSteps && (await countDeadWithSteps(keys, read)));
-  // A job that runs while its follow-up is delayed counts as running.
+  // A follow-up is a job that was sent with the ID of a running one, and `next/` has its position. While it is delayed and the earlier
+  // run goes on, the job counts only as running.
   const followUps = running === 0 ? [] : (await read(keys.range('next'))).kvs;
   const delayedIds = followUps.flatMap(({ key, value }) => {
     const job = keys.readPosition(keys.idIn('next', key) ?? '', value);
@@ -117,8 +128,8 @@ export async function readJobCounts(keys: QueueKeys, readLatest: QueueReader, no
 }
 
 /**
- * Stops once it has found `enough`. A library that knows no steps cancels such a job by deleting its reason and its index entry,
- * and leaves its key.
+ * Counts the dead jobs with steps, and stops once it has found `enough`. Only those with a reason count, because a library that knows
+ * no steps cancels such a job by deleting its reason and its key in `job/`, and leaves its key in `dead-steps/`.
  */
 export async function countDeadWithSteps(
   keys: QueueKeys,
@@ -146,12 +157,13 @@ export async function requeueDeadJob(keys: QueueKeys, writer: QueueWriter, found
   const name = withSteps?.group?.name ?? failure?.group;
   const lane = withSteps?.lane ?? (name === undefined ? (failure?.lane ?? DEFAULT_LANE) : GROUP_LANE);
   const job = keys.keyOf({ id, lane, dueMs: nowMs, group: name === undefined ? undefined : { name, turn: '0' }, token: withSteps?.token });
+  // A key in `job/` records where the job is, unless its ID already tells that.
   const position = isAtFirstKey(job) ? [] : [{ key: keys.of('job', id), value: keys.formatPosition(job) }];
   const changes = [{ key: dead.key }, { key: keys.of('reason', id) }, { key: job.key, value: dead.value }, ...position];
   return writer.swap({ expected: dead, changes });
 }
 
-/** Returns the key that a job's index entry names, if that job has steps. */
+/** Returns the key that `index`, the job's pair in `job/`, names, if that job has steps. */
 export function stepPosition(keys: QueueKeys, id: string, index: QueuePair | undefined): JobKey | undefined {
   const job = index && keys.readPosition(id, index.value);
   return job !== undefined && isStepLane(job.lane) ? job : undefined;
@@ -202,7 +214,7 @@ export async function requeueDeadJobs(
   return retried;
 }
 
-/** Returns no IDs once `shouldContinue` has returned false. */
+/** Returns the IDs of all dead jobs in the order in which to retry them, or none once `shouldContinue` has returned false. */
 async function deadIdsInOrder(keys: QueueKeys, read: QueueReader, shouldContinue: () => boolean): Promise<string[]> {
   const deaths: { readonly id: string; readonly revision: number }[] = [];
   const snapshot = await readerAtOneRevision(keys, read);
@@ -230,8 +242,9 @@ interface GroupedDeath {
 }
 
 /**
- * `ids` are in the order of their deaths. That is the order of their groups, unless a job was retried and has died again. So
- * if all IDs of a group tell when they were sent, this sorts them among the places that they have.
+ * `ids` are in the order in which the jobs died. Within a group, that is the order in which they were sent, unless a job was retried
+ * and has died again. So if all IDs of a group tell when they were sent, this sorts them by that time, within the positions that the
+ * group has in `ids`.
  */
 function sortBySends(ids: readonly string[], grouped: ReadonlyMap<string, GroupedDeath>): string[] {
   const groups = new Map<string, string[]>();
@@ -247,6 +260,7 @@ function sortBySends(ids: readonly string[], grouped: ReadonlyMap<string, Groupe
     const sentMs = Number.parseInt(GROUPED_ID.exec(id)?.[1] ?? '', 16);
     return sentMs >= EARLIEST_SEND_MS && sentMs <= (grouped.get(id)?.timeMs ?? 0) + MAX_CLOCK_SKEW_MS;
   };
+  // Each list is reversed, so that `pop` takes its IDs from the first on.
   for (const members of groups.values()) (members.every(hasTime) ? members.sort() : members).reverse();
   return ids.map((id) => groups.get(grouped.get(id)?.group ?? '')?.pop() ?? id);
 }

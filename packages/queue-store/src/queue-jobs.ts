@@ -1,4 +1,9 @@
 // Reads what the store holds about one job of a queue, derives the job's state from that, and cancels the job or makes it due.
+//
+// A job has up to one key in each folder of its queue (queue-keys.ts). `todo/` holds an unfinished job, and `dead/` one that has failed
+// for good. `busy/` has the *claim* of the worker that runs it, and `tries/` counts its attempts. `error/` describes its last failure,
+// and `reason/` the final one. The key in `todo/` contains the due time, so it is found through the job's *index entry* in `job/`, or
+// from a generated ID.
 import { equalBytes, parseJson, utf8 } from '@distrokv/base';
 import { type JobCounts, type QueueChange, type QueueSwap, type QueueWriter, stepPosition } from './queue-control.ts';
 import { DEFAULT_LANE, type JobKey, type QueueKeys, REQUEUED_TURN, isStepLane, priorityLane, priorityOf } from './queue-keys.ts';
@@ -15,6 +20,8 @@ const GENERATED_ID = /^[0-9a-f]{24}-([0-9a-z]+)(?:_(-?\d+))?$/;
  */
 const RELEASED_ID = /^0[0-9a-f]{23}$/;
 const FOLDERS = ['job', 'busy', 'tries', 'error', 'dead', 'reason', 'result'] as const;
+/** The number of keys that `readUnclaimedJobs` reads for each job. */
+const KEYS_PER_JOB = 4;
 
 export type QueueState = Exclude<keyof JobCounts, 'paused'>;
 
@@ -85,6 +92,7 @@ export async function readJob<P extends QueuePair>(
     FOLDERS.map((folder) => keys.of(folder, id)),
     at,
   );
+  // The pairs are in the order of `FOLDERS`.
   const [job, busy, tries, error, underDead, reason, result] = found.pairs;
   const dead = isOfNestedQueue(id, reason) ? undefined : underDead;
   const revision = at || found.revision;
@@ -92,7 +100,8 @@ export async function readJob<P extends QueuePair>(
     const pair = place && (await source.get(place.key, revision));
     return place && pair && { ...place, ...pair };
   };
-  // A key in a lane of steps is a job only if the index names it.
+  // Without an index entry, the job is where a listing has seen it, or where its ID says. A key in a lane of steps does not count,
+  // because it is a job only if an index entry names it.
   const unindexed = seenAt !== undefined && !isStepLane(seenAt.lane) ? seenAt : firstKeyOf(keys, id);
   let todo = await readTodo(job === undefined ? unindexed : keys.readPosition(id, job.value));
   const withSteps = stepPosition(keys, id, job);
@@ -118,7 +127,7 @@ export async function readUnclaimedJobs<P extends QueuePair>(
   const others = { busy: undefined, dead: undefined, reason: undefined, result: undefined };
   const reads = jobs.map(async (place, i): Promise<JobPairs<P>> => {
     const { id, lane } = place;
-    const [pair, job, tries, error] = pairs.slice(4 * i, 4 * i + 4);
+    const [pair, job, tries, error] = pairs.slice(KEYS_PER_JOB * i, KEYS_PER_JOB * (i + 1));
     // The key can be a leftover, such as that of an interrupted move. The job is then where its index entry says.
     const isJob = job === undefined ? !isStepLane(lane) : equalBytes(job.value, keys.formatPosition(place));
     if (pair === undefined || !isJob) return readJob(keys, source, id, { seenAt: place, at: revision });
@@ -167,7 +176,7 @@ export function reportOf(pairs: JobPairs<QueuePair>, nowMs: number): JobReport |
     priority: priorityOf(place?.lane ?? failure?.lane ?? DEFAULT_LANE),
     dueMs: todo?.dueMs,
     attempts: (todo ? tries && readTries(tries).attempt : failure?.attempts) ?? 0,
-    // In a claim of release 0.1.0, the value is a random token.
+    // The value of a claim is the job's progress. Release 0.1.0, which leaves `tries` empty, writes a random token there instead.
     progress: busy && tries?.value.length !== 0 ? parseJson(busy.value) : undefined,
     failure,
     token: withSteps?.token,
@@ -178,15 +187,19 @@ export function unfinishedState({ dueMs }: JobKey, isClaimed: boolean, nowMs: nu
   return isClaimed ? 'running' : dueMs > nowMs ? 'delayed' : 'waiting';
 }
 
-/** Returns undefined if there is nothing to remove. If the job is running in a group, that group is held until its worker releases it. */
+/**
+ * Returns the atomic change that cancels a job, or undefined if there is nothing to remove. If the job is running in a group, a key in
+ * `stopping/` keeps the group's next job from starting until the worker has released it.
+ */
 export function removalOf(keys: QueueKeys, { id, todo, withSteps, dead, job, busy }: JobPairs<QueuePair>): QueueSwap | undefined {
   // If the job's key was deleted by hand, its index entry remains and would make every new job with this ID a duplicate.
   const expected = todo ?? dead ?? job;
   if (expected === undefined) return undefined;
   const others = (['busy', 'tries', 'job', 'next', 'error', 'reason'] as const).map((folder) => ({ key: keys.of(folder, id) }));
   const group = todo?.group?.name;
+  // In a group, the change requires that the claim is still as it was read. A create revision of 0 requires that there is none.
   const claim = group === undefined ? undefined : (busy ?? { key: keys.of('busy', id), createRevision: 0 });
-  // The claim in a copy of a queue has no lease, or the negative one that marks a TTL.
+  // A worker's claim has a positive lease. The claim in a copy of a queue has no lease, or the negative one that marks a TTL.
   const isRunning = group !== undefined && busy !== undefined && busy.lease > 0n;
   const hold = isRunning ? [{ key: keys.of('stopping', group), value: utf8(`${busy.createRevision}`), lease: busy.lease }] : [];
   return { expected, changes: [{ key: expected.key }, ...others, ...(withSteps ? [keys.trail({ id })] : []), ...hold], claim };
@@ -198,6 +211,7 @@ export async function removeJob(keys: QueueKeys, writer: QueueWriter, find: () =
     const pairs = await find();
     const removal = removalOf(keys, pairs);
     if (removal === undefined) return false;
+    // An index entry that was left without its job is removed too, but does not count as a job.
     if (await writer.swap(removal)) return removal.expected !== pairs.job;
   }
 }
@@ -205,7 +219,8 @@ export async function removeJob(keys: QueueKeys, writer: QueueWriter, find: () =
 /** Makes a delayed job due. Returns undefined for any other job. `todo` must have been read with its value. */
 export function hasteningOf(keys: QueueKeys, { id, todo, busy }: JobPairs<QueuePair>, nowMs: number): QueueSwap | undefined {
   if (todo === undefined || busy !== undefined || todo.dueMs <= nowMs) return undefined;
-  // Any other job of a group only has the time of a sender whose clock is ahead, and must keep its place.
+  // In a group, only a job that was requeued is really delayed. Any other is due later only because its sender's clock is ahead, and
+  // must keep its place.
   if (todo.group !== undefined && todo.group.turn !== REQUEUED_TURN) return undefined;
   const due = keys.moved(todo, Math.floor(nowMs));
   const changes = [{ key: todo.key }, { key: due.key, value: todo.value }, { key: keys.of('job', id), value: keys.formatPosition(due) }];
@@ -230,7 +245,10 @@ export async function hastenJob(
   }
 }
 
-/** Without this change, a job that is claimed before the end of its sleep or its `receive` goes back to it. */
+/**
+ * Returns the change that makes the job's last step, a sleep or a `receive`, end at `untilMs`. Without it, a job that is claimed early
+ * would go back to waiting.
+ */
 async function endOfWait(keys: QueueKeys, read: QueueReader, job: JobKey, untilMs: number): Promise<QueueChange[]> {
   const last = readTrail(keys, job, (await read(keys.trail(job, 'step'))).kvs).steps.at(-1);
   if (last?.untilMs === undefined || last.untilMs <= untilMs) return [];

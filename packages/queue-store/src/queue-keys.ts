@@ -7,15 +7,19 @@
 // A job of a group is `NAME/todo/g/<due>/<turn>/<group>/<id>`. Releases up to 0.6 do not read that lane, so they cannot
 // run its jobs out of order.
 //
-// A job with steps is in the lane `k<priority>/` or `kg/`, and when it is dead in `dead-steps/`. A library that knows no steps
-// reads neither, so it can neither run such a job nor retry it into a lane that it does read. Its key ends with a random token, which
-// also names its trail, so no other job with its ID can take those steps for its own.
+// A job with steps stores the result of each step in its *trail*, under `NAME/_trail/`. Such a job is in the lane `k<priority>/` or
+// `kg/`, and when it is dead in `dead-steps/`. A library that knows no steps reads neither, so it can neither run such a job nor retry
+// it into a lane that it does read. Its key ends with a random token, which also names its trail, so no other job with its ID can take
+// those steps for its own.
 import { fromUtf8, prefixEnd, utf8 } from '@distrokv/base';
 
 const DUE_DIGITS = 15;
 const MAX_DUE_MS = 10 ** DUE_DIGITS - 1;
+/** `<lane><due>/<id>`, which follows `NAME/todo/`. The default lane has an empty name. */
 const POSITION = /^([kp]-?\d{1,3}\/)?(\d{15})\/(.+)$/s;
+/** `g/<due>/<turn>/<group>/<id>`, or the same in `kg/`. */
 const GROUP_POSITION = /^(k?g\/)(\d{15})\/([0-9a-z]+)\/([^/]+)\/(.+)$/s;
+/** Splits the token from the end of the key of a job with steps. */
 const WITH_TOKEN = /^(.+)\/([0-9a-f]{16})$/s;
 
 export const DEFAULT_LANE = '';
@@ -64,10 +68,13 @@ export interface JobKey {
   readonly key: Uint8Array;
 }
 
-/** A job with steps, or without a token all jobs that have had its ID. */
+/** Names the trail of a job with steps. Without a token, it names the trails of all jobs that have had this ID. */
 export type TrailOwner = Pick<JobKey, 'id' | 'token'>;
 
-/** True for most jobs that have neither a `job` nor an `error` key: those in the default lane that have never moved. */
+/**
+ * Returns whether the job's ID alone determines its key: the job is in the default lane, and still has the due time with which a
+ * generated ID ends. That holds for most jobs that have neither a `job` nor an `error` key.
+ */
 export function isAtFirstKey({ id, lane, dueMs }: JobKey): boolean {
   return lane === DEFAULT_LANE && id.endsWith(`-${dueMs.toString(36)}`);
 }
@@ -133,7 +140,8 @@ export class QueueKeys {
 
   /** Returns the part of `key` after the folder, or undefined if the key is not in that folder. */
   idIn(folder: Folder, key: Uint8Array): string | undefined {
-    const [text, prefix] = [fromUtf8(key), `${this.name}/${folder}/`];
+    const text = fromUtf8(key);
+    const prefix = `${this.name}/${folder}/`;
     return text.startsWith(prefix) ? text.slice(prefix.length) : undefined;
   }
 
@@ -141,7 +149,10 @@ export class QueueKeys {
     return prefixRange(`${this.name}/${folder}/`);
   }
 
-  /** The folder sorts first, so that workers do not watch it, and a copy in the order of the keys has a trail before its job. */
+  /**
+   * `_trail/` sorts before the other folders, so that workers do not watch it, and a copy in the order of the keys has a trail before
+   * its job.
+   */
   trailPrefix({ id, token }: TrailOwner, part?: TrailPart): string {
     return `${this.name}/_trail/${escapeSlashes(id)}${formatToken(token)}/${part === undefined ? '' : `${part}/`}`;
   }
@@ -155,7 +166,10 @@ export class QueueKeys {
     return utf8(this.trailPrefix(job, part) + name);
   }
 
-  /** The first message of a name has the only kind of key that workers without `waitFor` read. */
+  /**
+   * The key of a message that was sent to a job. The first message of a name is stored apart from the later ones, because workers
+   * without `waitFor` read only that kind of key.
+   */
   message(job: TrailOwner, { name, number }: MessagePlace): Uint8Array {
     return number === 0 ? this.inTrail(job, 'message', name) : this.inTrail(job, 'message-next', `${number}/${name}`);
   }
@@ -242,6 +256,7 @@ export class QueueKeys {
     return utf8(lane + formatDue(dueMs) + formatPlace(group) + formatToken(token));
   }
 
+  /** The inverse of `formatPosition`. */
   readPosition(id: string, position: Uint8Array): JobKey | undefined {
     const text = fromUtf8(position);
     const [, place = text, token] = (isStepLane(text) ? WITH_TOKEN.exec(text) : undefined) ?? [];
@@ -276,6 +291,7 @@ function readPlace(position: string, key: Uint8Array): JobKey | undefined {
 function readGrouped(position: string, key: Uint8Array): JobKey | undefined {
   const [, lane = GROUP_LANE, due, turn = '', escaped = '', id] = GROUP_POSITION.exec(position) ?? [];
   if (id === undefined) return undefined;
+  // This undoes `escapeSlashes`.
   const name = escaped.replaceAll(/%2[5F]/g, (escape) => decodeURIComponent(escape));
   return { id, lane, dueMs: Number(due), group: { name, turn }, key };
 }

@@ -1,8 +1,12 @@
 // Lists the jobs of a queue by state and by group, counts those of a group, and finds the one that has waited longest.
 //
-// A state is a few ranges of keys: a part of each lane, or one folder. A listing reads their keys in pages, and looks up each
-// job that may belong to it. A search by group reads the same ranges, with a hint that lets a member answer from its index of
-// groups. A server without one, such as etcd, returns the keys of all groups, so the search checks each.
+// The jobs of a state are in a few ranges of keys, called *sections*: the part of each lane (the unfinished jobs of one priority, or
+// those of groups) that is or is not yet due, or the folder of running or dead jobs. A listing reads their keys in pages, and looks up
+// each job that may belong to it. It gives each job a *place*, which is a byte string that orders the jobs across sections, and at
+// which a later listing can continue.
+//
+// A search by group reads the same ranges, with a hint that lets a member answer from its index of groups. A server without one, such
+// as etcd, returns the keys of all groups, so the search checks each.
 import { EMPTY, compareBytes, concatBytes, utf8 } from '@distrokv/base';
 import { type JobCounts, REASON_PAGES, findLanes } from './queue-control.ts';
 import {
@@ -22,8 +26,10 @@ import { readFailure } from './queue-records.ts';
 
 /** A listing looks up this many jobs at once. At four keys each, they fit in a transaction of the default size. */
 const LOOKUP_BATCH = 32;
-/** No text in UTF-8 has this byte. */
+/** The rank that puts the dead jobs with steps after all other dead jobs, whose places are their IDs. No text in UTF-8 has this byte. */
 const AFTER_ALL_IDS = Uint8Array.of(0xfe);
+/** A lane's rank is this minus its priority, so higher priorities come first. A priority has at most three digits, so a rank has four. */
+const RANK_BASE = 2000;
 
 export interface JobQuery {
   readonly state: QueueState;
@@ -70,6 +76,7 @@ interface Section {
   candidate(pair: QueuePair): Candidate | undefined;
 }
 
+/** Yields up to `query.limit` jobs in the order of their places. */
 export async function* scanJobs(keys: QueueKeys, scan: QueueScan, query: JobQuery): AsyncGenerator<ListedJob, void, undefined> {
   const { state, group, isDescending = false } = query;
   const sections = await sectionsOf(keys, scan, query);
@@ -83,7 +90,8 @@ export async function* scanJobs(keys: QueueKeys, scan: QueueScan, query: JobQuer
         return job === undefined || scan.skipped?.has(job.id) === true ? [] : [{ ...job, key: pair.key }];
       });
       while (candidates.length > 0 && remaining > 0) {
-        // Only its lookup tells the group of a running job.
+        // Look up no more jobs than are still wanted. A search for the running jobs of a group takes full batches, because only the
+        // lookup tells the group of a running job.
         const batch = candidates.splice(0, Math.min(state === 'running' && group !== undefined ? Infinity : remaining, LOOKUP_BATCH));
         const found = await scan.find(batch);
         for (const [i, { key }] of batch.entries()) {
@@ -110,8 +118,7 @@ async function sectionsOf(keys: QueueKeys, scan: QueueScan, { state, group, limi
     .map((lane) => ({
       range: state === 'waiting' ? keys.laneRange(lane, 0, nowMs) : keys.laneRange(lane, nowMs + 1),
       prefix: keys.range('todo').key,
-      // A lane's priority has at most three digits, so the rank has four.
-      rank: utf8(`${2000 - priorityOf(lane)}`),
+      rank: utf8(`${RANK_BASE - priorityOf(lane)}`),
       sizes: group === undefined ? sizes : { ...sizes, ...groupPages(keys, lane, group) },
       candidate({ key }) {
         const seenAt = keys.readTodo(key);
@@ -140,6 +147,7 @@ function reasonsOf(keys: QueueKeys, group: string): Section {
 
 /** Returns the keys of a section whose places are within the query's bounds, or undefined if there can be none. */
 function rangeWithin({ range, prefix, rank }: Section, { from, to }: JobQuery): KeyRange | undefined {
+  // Converts a place to a key, clamped to the range of the section. A place with another rank lies wholly before or after it.
   const keyAt = (place: Uint8Array): Uint8Array => {
     const order = compareBytes(place.subarray(0, rank.length), rank);
     const key = concatBytes([prefix, place.subarray(rank.length)]);
@@ -160,7 +168,7 @@ export async function readJobPage(
 ): Promise<{ readonly jobs: ListedJob[]; readonly revision: number }> {
   const { read, revision } = await readerAtOneRevision(keys, source.read);
   const nowMs = clockMs();
-  // A running job keeps its key in its lane. Once those are skipped, no candidate has a claim.
+  // A running job keeps its key in its lane. Once the running jobs are skipped, the others can be looked up together with fewer keys.
   const skipped = query.state === 'waiting' || query.state === 'delayed' ? await runningIds(keys, read) : undefined;
   const find: QueueScan['find'] = (candidates) =>
     skipped === undefined
@@ -177,7 +185,7 @@ export async function readJobPage(
   return { jobs, revision };
 }
 
-/** Their number is bounded by the concurrency of the workers. */
+/** Reads all IDs in `busy/`. Their number is bounded by the concurrency of the workers. */
 async function runningIds(keys: QueueKeys, read: QueueReader): Promise<Set<string>> {
   const ids = new Set<string>();
   for await (const page of rangePages(read, keys.range('busy'))) for (const { key } of page) ids.add(keys.idIn('busy', key) ?? '');

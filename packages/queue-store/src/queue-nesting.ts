@@ -1,11 +1,13 @@
 // Tells a queue's own keys from those of a queue whose name lies in one of its folders, as `mail/dead` does in `mail`.
 //
-// An ID may contain slashes, so `mail/dead/todo/…` could also be a dead job of `mail`. But a dead job has a reason, and a claim
-// has a record of its tries. A key that is named like one of a queue, and lacks that companion, is therefore a nested queue's.
+// An ID may contain slashes, so `mail/dead/todo/…` could also be a dead job of `mail`. But a job's key there has a *companion* with the
+// same ID in another folder: a dead job has the reason for its failure, and a running job in `busy/` has the record of its tries. A key
+// that is named like one of a queue, and lacks that companion, is therefore a nested queue's.
 import { successor } from '@distrokv/base';
 import { type Folder, type KeyRange, QUEUE_FOLDERS, type QueueKeys } from './queue-keys.ts';
 import { type QueuePair, type QueueReader, rangePages } from './queue-reading.ts';
 
+/** Matches an ID that looks like a key of a queue: it has one of a queue's folders in its path, or ends with `paused` or `window`. */
 const QUEUE_KEY = new RegExp(`(^|/)((${QUEUE_FOLDERS.join('|')})/|(paused|window)$)`);
 const COMPANIONS = { busy: 'tries', dead: 'reason', reason: 'dead' } as const;
 
@@ -30,7 +32,10 @@ export async function* nestedIds(
 
 /** Returns those of `ids`, which are in the order of their keys, that have a key in the folder. */
 export async function idsInFolder(keys: QueueKeys, read: QueueReader, folder: Folder, ids: readonly string[]): Promise<Set<string>> {
-  const [first, last, wanted, found] = [ids[0], ids.at(-1), new Set(ids), new Set<string>()];
+  const first = ids[0];
+  const last = ids.at(-1);
+  const wanted = new Set(ids);
+  const found = new Set<string>();
   if (first === undefined || last === undefined) return found;
   for await (const page of rangePages(read, { key: keys.of(folder, first), rangeEnd: successor(keys.of(folder, last)) }))
     for (const id of page.map(({ key }) => keys.idIn(folder, key) ?? '')) if (wanted.has(id)) found.add(id);

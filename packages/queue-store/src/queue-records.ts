@@ -5,11 +5,16 @@ import type { mvccpb } from '@distrokv/proto';
 
 const MAX_MESSAGE_CHARS = 1000;
 const MAX_STACK_CHARS = 4000;
+/** The lanes that a `Failure` may name: the default one, whose name is empty, or `p<priority>/`. */
+const FAILURE_LANE = /^(p-?\d{1,3}\/)?$/;
 
-/** The value of `result/<id>` for a job that only keeps its ID. Every release takes that key for a duplicate. */
+/**
+ * The value of `result/<id>` for a finished job whose result is not kept, but whose ID stays taken. Every release treats a send as a
+ * duplicate while that key exists.
+ */
 export const NO_RESULT: Uint8Array = utf8('\0no result');
 
-/** The value of `tries/<id>`, which each claim writes. */
+/** The value of `tries/<id>`, which a worker writes each time it claims the job in order to run it. */
 export interface Tries {
   /** The number of the attempt that the claim starts. */
   readonly attempt: number;
@@ -21,7 +26,7 @@ export interface Tries {
   readonly sinceMs?: number;
   /** For a job with steps: how many it had stored when this was written. It is absent in a first claim. */
   readonly steps?: number | undefined;
-  /** The name of the step that those are followed by, once a run has reached it. */
+  /** The name of the first step that is not stored yet, once a run has reached it. */
   readonly step?: string | undefined;
   /** The option `attempts` of that step. */
   readonly stepAttempts?: number | undefined;
@@ -72,7 +77,10 @@ export function readTries({ value, version }: Pick<mvccpb.KeyValue, 'value' | 'v
   return parseRecord(value, released) ?? released;
 }
 
-/** A run that has stored a step was the first attempt of the step after it. */
+/**
+ * Attempts are counted for each step. If the job has stored more steps than `tries` knows of, the count starts again: the run that
+ * stored the last step was the first attempt of the step after it.
+ */
 export function triesOfNextStep(tries: Tries, storedSteps: number): Tries {
   if (storedSteps <= (tries.steps ?? 0) || tries.isDying === true) return tries;
   return { ...tries, ...FIRST_ATTEMPT };
@@ -81,7 +89,7 @@ export function triesOfNextStep(tries: Tries, storedSteps: number): Tries {
 export function readFailure(pair: Pick<mvccpb.KeyValue, 'value'> | undefined): Failure | undefined {
   const failure = pair && parseRecord<Failure>(pair.value, { message: '', stack: '', timeMs: 0, attempts: 0, lane: '' });
   if (failure?.group !== undefined && (typeof (failure.group as unknown) !== 'string' || failure.group === '')) return undefined;
-  return failure && /^(p-?\d{1,3}\/)?$/.test(failure.lane) ? failure : undefined;
+  return failure && FAILURE_LANE.test(failure.lane) ? failure : undefined;
 }
 
 function stackOf(error: unknown): unknown {

@@ -1,8 +1,11 @@
 // Finds the queues of a store, and the jobs of a queue that contain a text.
 //
-// A queue is not registered anywhere, so the search reads every key, and the values of those whose names prove nothing. A name is
-// a queue if a key under it has a form that only a queue writes. A queue that is empty has no keys, and so cannot be told from a
-// name that was never used. An empty key `NAME/paused` may be an application's, so it gets a name listed, but proves nothing.
+// A queue is not registered anywhere, so the search reads every key. A name is a queue if a key under it has a form that only a queue
+// writes. A key that looks like one of a queue is a *clue*. Some clues are proved by the key alone (`hasTellingName`), and for the
+// others the search reads a value (`HAS_FORM`).
+//
+// A queue that is empty has no keys, and so cannot be told from a name that was never used. An empty key `NAME/paused` may be an
+// application's, so `findQueues` lists its name, but `isQueue` does not accept it.
 import { ByteSearch, equalBytes, fromUtf8, prefixEnd, successor, utf8 } from '@distrokv/base';
 import { type QueueSource, firstKeyOf, isGeneratedId } from './queue-jobs.ts';
 import { type KeyRange, QueueKeys } from './queue-keys.ts';
@@ -14,13 +17,15 @@ const PAGE_KEYS = 10_000;
 const BATCH_KEYS = 64;
 /** A job's value can be as large as a request. */
 const VALUE_PAGES = { firstKeys: 10, mostKeys: 200, keysOnly: false } as const;
-/** It is the smallest key, and as the end of a range it means that there is none. */
+/** A zero byte is the smallest key. As the end of a range, it means that there is no upper bound. */
 const ZERO = Uint8Array.of(0);
+/** The line of JSON with which the value of a schedule begins. A schedule with steps wraps it in another object. */
 const SCHEDULE_HEADER = /^(\{"steps":)?\{"cron":.*,"nextMs":\d+\}\}?\n/;
 /** The generated ID of a job of a group. */
 const GROUPED_ID = /^[0-9a-f]{32}$/;
+/** The folders whose keys can show that a name is a queue. */
 const TELLING_FOLDERS = ['todo', 'dead', 'reason', 'schedule', 'result'] as const;
-/** It matches the slash after what may be a queue's name. */
+/** Matches the slash after what may be a queue's name, and captures the folder or the single key that follows. */
 const AFTER_NAME = new RegExp(`/(?=(${TELLING_FOLDERS.join('|')})/|(paused|window)$)`, 'g');
 
 /** For the keys whose names prove nothing, whether a queue has written the pair. */
@@ -77,7 +82,10 @@ async function* scan(source: QueueSearchSource, whole: KeyRange, firstKeys: numb
   }
 }
 
-/** A queue's name can contain the name of a folder, as in `app/schedule`, so the longest name comes first. */
+/**
+ * Returns each way to read a key as one of a queue, and none if it is not valid UTF-8. A queue's name can contain the name of a folder,
+ * as in `app/schedule`, so the longest name comes first.
+ */
 function cluesIn(key: Uint8Array): Clue[] {
   const text = fromUtf8(key);
   if (text.search(AFTER_NAME) < 0 || !equalBytes(utf8(text), key)) return [];
@@ -86,6 +94,7 @@ function cluesIn(key: Uint8Array): Clue[] {
     .map(({ index, 1: folder, 2: single = '' }) => ({ key, text, name: text.slice(0, index), kind: folder ?? single }));
 }
 
+/** Returns whether the key alone proves that the name is a queue. */
 function hasTellingName({ key, text, name, kind }: Clue): boolean {
   const id = text.slice(`${name}/${kind}/`.length);
   if (kind === 'todo') return new QueueKeys(name).readTodo(key) !== undefined;
@@ -95,14 +104,19 @@ function hasTellingName({ key, text, name, kind }: Clue): boolean {
   return kind === 'dead' && isGeneratedId(id);
 }
 
-/** Reads one value in each folder, or the next one if that key has been deleted meanwhile. */
+/**
+ * Returns the clues whose values have the form that a queue writes. It reads one value in each folder, or the next one if that key has
+ * been deleted meanwhile.
+ */
 async function confirmByValue(source: QueueSearchSource, clues: readonly Clue[]): Promise<Set<Clue>> {
   const folders = new Map<string, Clue[]>();
   for (const clue of clues) {
     const folder = `${clue.kind} ${clue.text.slice(0, clue.text.lastIndexOf('/'))}`;
-    if (folders.get(folder)?.push(clue) === undefined) folders.set(folder, [clue]);
+    const isAddedToKnownFolder = folders.get(folder)?.push(clue) !== undefined;
+    if (!isAddedToKnownFolder) folders.set(folder, [clue]);
   }
-  const [pending, confirmed] = [[...folders.values()], new Set<Clue>()];
+  const pending = [...folders.values()];
+  const confirmed = new Set<Clue>();
   while (pending.length > 0) {
     const batch = pending.splice(-BATCH_KEYS) as [Clue, ...Clue[]][];
     const keys = batch.map(([{ key }]) => key);

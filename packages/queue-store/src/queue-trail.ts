@@ -1,4 +1,6 @@
-// The trail of a job with steps: one key for each step that it has stored, and one for each message that it has been sent.
+// Reads the *trail* of a job with steps, which is what the job has stored so that a later run can continue where this one stopped. The
+// trail has one key for each stored step, and one for each message that has been sent to the job. A step is a piece of work with a
+// result, a sleep, or a `receive` that waits for a message. A `waitFor` is a `receive` that waits for any of several names.
 import { fromUtf8, utf8 } from '@distrokv/base';
 import type { MessagePlace, QueueKeys, TrailOwner } from './queue-keys.ts';
 import type { QueuePair } from './queue-reading.ts';
@@ -46,7 +48,7 @@ export interface Trail {
   /** The sizes of the names and the values. */
   readonly stepBytes: number;
   readonly messageBytes: number;
-  /** The name of a step that cannot be read, or that follows a missing one. Taking that for unfinished would repeat its effect. */
+  /** The name of a step that cannot be read, or that follows a missing one. Treating such a step as unfinished would repeat its effect. */
   readonly damaged: string | undefined;
 }
 
@@ -69,6 +71,8 @@ export function readTrail(keys: QueueKeys, job: TrailOwner, pairs: readonly Queu
   for (const pair of pairs) {
     const { key, value, modRevision } = pair;
     const [part, name] = splitAtSlash(fromUtf8(key).slice(prefix.length));
+    // The first message of a name is `message/<name>`, and later ones are `message-next/<number>/<name>`. `message-id/<number>/<name>`
+    // has a message's ID, if its sender gave one.
     if (part.startsWith('message')) messageBytes += trailBytes(name, value);
     if (part === 'message') values.push({ place: { name, number: 0 }, pair });
     else if (part === 'message-id') ids.set(name, fromUtf8(value));
@@ -119,6 +123,10 @@ export function trailBytes(name: string, value: Uint8Array): number {
   return utf8(name).length + value.length;
 }
 
+/**
+ * Divides the steps into those that have finished and the one at which the job waits. A sleep or a `receive` is stored when it begins,
+ * so the last step may be unfinished.
+ */
 export function reportTrail(
   { steps, messages }: Trail,
   { state, dueMs }: { readonly state: string; readonly dueMs: number | undefined },
