@@ -3,7 +3,10 @@
 // This is Choudhury and Hahne's dynamic threshold, which switches use for a shared packet buffer. One greedy holder stops
 // at half of the resource, and n of them leave 1/(n + 1) to those that need less. It needs no setting.
 
-/** Returns how much more a holder may take. What it takes is no longer free, so it counts on both sides. */
+/**
+ * Returns how much more a holder may take. What it takes is no longer free, so this solves `heldBytes + room = factor * (freeBytes -
+ * room)`.
+ */
 export function roomOf(heldBytes: number, freeBytes: number, factor = 1): number {
   return (factor * freeBytes - heldBytes) / (1 + factor);
 }

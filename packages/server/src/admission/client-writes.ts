@@ -1,6 +1,11 @@
-// The way of a client's command into the Raft log. Its row in the command table fills in the stages:
+// Takes a client's command through the checks and queues that lie before the Raft log. The command's row in the command table says
+// which feature level and how much space it needs. The stages are:
 //
-//   definitions of indexes → feature level → space → the user's write rate → the tenant's share of space → size → gate → fair queue → replica
+//   definitions of indexes → feature level → space → the user's write rate → the tenant's share of space
+//   → size → gate → fair queue → replica
+//
+// A sender is a user, or a connection while authentication is disabled, and a tenant is a user with a rate limit (sender.ts). The gate
+// holds a command back while it would only wait in the log, as behind a large delete of its keys (write-gate.ts).
 import { GrpcError } from '@distrokv/grpc';
 import {
   ApiError,
@@ -47,12 +52,14 @@ export class ClientWrites {
   propose(command: Unguarded, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
     const refusal = checkDefinitions(command, this.#options.store.indexGuard.lookUp);
     if (refusal !== undefined) return Promise.reject(refusal);
-    // A rewritten command would leave an outcome that does not fit the client's request.
+    // A put that names the reserved lease of keys with a TTL is rewritten (reserved-lease.ts). A numbered write is not, because its
+    // write session would then remember an outcome that does not fit the client's request.
     return call.writeId === undefined && namesReservedLease(command)
       ? proposeWithReservedLease(command, (rewritten) => this.#admit(rewritten, author, call, sender))
       : this.#admit(command, author, call, sender);
   }
 
+  /** Checks that all members support the command, and that the store has space for it. */
   #admit(command: Unguarded, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
     const { quota, replica, shares, store } = this.#options;
     const { levels } = replica.proposer;
@@ -66,12 +73,14 @@ export class ClientWrites {
     const fits = quota.admits(bytes);
     const isFull = !fits || store.alarms.has(pb.AlarmType.NOSPACE);
     const hasRoom = !isFull && !shares.isExceededBy(sender, bytes);
-    // Sessions must be able to outlive a full store, as leases can.
+    // A write that only sets the TTLs of keys is proposed as a `touch`, which needs no space. An application's sessions can thus
+    // outlive a full store, as leases can.
     if (!hasRoom && command.kind === 'write' && onlyTouches(command.request) && levels.check(commands.touch.level) === undefined)
       return this.#admit({ kind: 'touch', request: command.request }, author, call, sender);
     if (!isFull) return this.#enqueueWithinShare(command, bytes, author, call, sender);
     if (!fits) return Promise.reject(new ApiError('no-space'));
-    // An alarm in the local store may already have been disarmed in the cluster.
+    // Only the NOSPACE alarm is in the way, and the cluster may already have disarmed it. So catch up and look again. A borrowed
+    // request is valid only until the next one is parsed, and is copied for that wait.
     const kept = { kind: command.kind, request: owned(command.request) } as Unguarded;
     return replica.linearize(waitsOutOutage(call)).then(() => {
       if (store.alarms.has(pb.AlarmType.NOSPACE)) throw new ApiError('no-space');
@@ -79,6 +88,7 @@ export class ClientWrites {
     });
   }
 
+  /** Charges the write to its user's write rate and, for a tenant, to its share of the free space. */
   #enqueueWithinShare(command: Unguarded, bytes: number, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
     const txn = isBorrowed(command.request) || sender.limit === undefined ? undefined : asTxn(command);
     if (txn !== undefined) bytes += rewrittenBytes(this.#options.store.reads, txn);
@@ -90,7 +100,8 @@ export class ClientWrites {
 
   #enqueue(command: Unguarded, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
     const { finish, gate, replica } = this.#options;
-    // A caller in this process has no number to bar, and may already have made its next write.
+    // A remote client keeps an abandoned write from being applied late by barring its number in its write session. A caller in this
+    // process has no such number, and may already have made its next write, so its cancelled write must not be proposed.
     if (call.isCancelled === true && call.isOwnProcess === true)
       return Promise.reject(new GrpcError('cancelled', 'the call was cancelled'));
     if (call.writeId !== undefined) command = { kind: command.kind, request: command.request, writeId: call.writeId } as Unguarded;
@@ -105,8 +116,8 @@ export class ClientWrites {
 }
 
 /**
- * A put with `ignore_value` is a few bytes, but writes the key's whole value again. A key that is not in memory counts only
- * from its second such put on.
+ * Returns the bytes that puts with `ignore_value` write: such a put is a few bytes, but writes the key's whole value again. Sizes are
+ * looked up only in memory, so a key that is on disk counts only from its second such put on.
  */
 function rewrittenBytes(reads: Store['reads'], { success, failure }: pb.TxnRequest): number {
   const add = (bytes: number, { request: op }: pb.RequestOp): number => {

@@ -10,6 +10,9 @@
 //   So a user with a rate limit is charged for the time of its commands, and throttled before it proposes more.
 // - Memory, storage and connections, all by one rule (`budget.ts`).
 //
+// A sender is a user, or a connection while authentication is disabled. Its `flow` is its name in the queues that take turns. A
+// *tenant* is a user that has a rate limit and lacks the root role.
+//
 // Raft messages, lease renewals, health checks, administrative changes and the member's own commands wait in none of
 // these queues.
 import type { Env } from '@distrokv/env';
@@ -64,6 +67,7 @@ export interface AdmissionContext extends SendersHost, QuotaSources {
 /** A call that waits for a long operation. */
 export type WaitingCall = Cancellable & Credentials;
 
+/** Creates the queues and budgets of one member, connects them to the replica, and is the way into them for the handlers of calls. */
 export class AdmissionController {
   readonly senders: Senders;
   readonly budgets: SenderBudgets;
@@ -105,6 +109,7 @@ export class AdmissionController {
     const finish = (unfinished: Unfinished<CommandResult>, call: ServerCall): Promise<CommandResult> => this.#finish(unfinished, call);
     this.#writes = new ClientWrites({ store, replica, quota: this.quota, shares: this.shares, gate, finish });
     replica.outages.onLeaderless(() => queues.rejectWaiting(noLeader(), ({ outageWait }) => outageWait !== 'always'));
+    // A waiting write without a decoded `command` is a put or a compare-and-swap, which adds data.
     replica.onDiskFull(() => queues.rejectWaiting(new ApiError('no-space'), ({ command }) => command === undefined || addsData(command)));
     replica.meterWith({
       isOn: (nowMs) => store.rateLimits.size > 0 && senders.isContended(nowMs),
@@ -122,7 +127,10 @@ export class AdmissionController {
 
   // --- Every call. ---
 
-  /** Takes `cost` tokens and a connection, or throws. `principal` is undefined for a call that has yet to be authorized. */
+  /**
+   * Counts the call's connection toward its user and, unless `cost` is 0, takes a token from that user's rate limit. It throws if a
+   * limit refuses the call. `principal` is undefined for a call that has yet to be authorized.
+   */
   enter(call: ServerCall, principal: Caller | undefined, cost: number): Sender {
     const sender = this.senders.of(call, principal);
     this.senders.noteWork(sender);
@@ -147,7 +155,10 @@ export class AdmissionController {
     };
   }
 
-  /** Returns a promise to await before a call fails, if that is for a limit or a denial and its sender has had many. */
+  /**
+   * Slows down a client that keeps being refused. Returns a promise to await before the call fails, if it fails for a limit or a denied
+   * permission, and its sender has had many such refusals. The call's memory is charged to the sender meanwhile.
+   */
   delayRefusal(call: ServerCall, status: unknown, isDenied: boolean): Promise<void> | undefined {
     const { auth } = this.#context.store;
     if (!auth.isOn || !(status instanceof GrpcError) || !(isDenied || status.code === 'resource-exhausted')) return undefined;
@@ -169,6 +180,10 @@ export class AdmissionController {
     return this.#writes.propose(command, principal, call, this.senders.of(call, principal)) as Promise<CommandResults[K]>;
   }
 
+  /**
+   * Completes the response of a write that has left some of it, such as a long range, to be read after the command. That counts as a
+   * read.
+   */
   async #finish({ result, remainder }: Unfinished<CommandResult>, call: ServerCall): Promise<CommandResult> {
     using _ = remainder;
     const read: Read<undefined, void> = (_request, _call, memory) => this.run(remainder.steps(growIn(memory)), call);
@@ -184,8 +199,8 @@ export class AdmissionController {
   }
 
   /**
-   * Runs a read with a large response in its turn. `stepsOf` must authorize it again, because it may have waited. See
-   * `ReadQueue.admit` for `deleted`.
+   * Runs a read with a large response in its turn. `stepsOf` must authorize the read again, because it may have waited. `deleted` is
+   * the end of a large delete of its keys, which it waits for first.
    */
   async scan<T>(call: ServerCall, stepsOf: (memory: ReadMemory) => Steps<T>, deleted?: Promise<unknown>): Promise<T> {
     const read: Read<undefined, T> = (_request, _call, memory) => this.run(stepsOf(memory), call);

@@ -1,6 +1,7 @@
 // Shares the free space among tenants, so that the history of one cannot fill the store for all.
 //
-// A tenant may write only while its uncompacted history is smaller than the space that is still free (`budget.ts`).
+// A tenant is a user that has a rate limit and lacks the root role. Its history is the bytes that it has written at revisions that are
+// not compacted yet. It may write only while that is less than the space that is still free (`budget.ts`).
 //
 // Invariant: the writes of a tenant, through any members, leave about as much space free as its history takes.
 import type { ApiError, Store } from '@distrokv/mvcc';
@@ -9,7 +10,7 @@ import { roomOf } from './budget.ts';
 import type { Sender } from './sender.ts';
 import type { Senders } from './senders.ts';
 
-/** From this fraction of the free space, a tenant is about to be refused. */
+/** A tenant whose history has reached this fraction of the free space is about to be refused. */
 const NEARLY_USED = 0.8;
 
 export class HistoryShares {
@@ -43,12 +44,16 @@ export class HistoryShares {
       .find((user) => this.#senders.ofUser(user).isTenant && historyUsage.bytesOf(user) >= thresholdBytes);
   }
 
-  /** Calls `write` before it returns, or rejects if the tenant has no room for `bytes`. */
+  /**
+   * Rejects if the tenant has no room for `bytes`. Otherwise it calls `write` synchronously, and counts the bytes as in flight until
+   * that settles.
+   */
   admit<T>(sender: Sender, bytes: number, write: () => Promise<T>): Promise<T> {
     const { historyUsage, members } = this.#store;
     const { user, pendingWriteBytes: pendingBytes } = sender;
     const roomBytes = this.#roomOf(user);
-    // Writes in flight are not counted as history yet, and each of the other members may have admitted as many.
+    // Writes in flight are not counted as history yet, and each of the other members may have admitted as many. A write that fails only
+    // for that reason gets "too many requests", and the first write in flight is exempt.
     if (bytes > roomBytes || (pendingBytes > 0 && (pendingBytes + bytes) * members.length > roomBytes)) {
       sender.countRejection('history_bytes');
       return Promise.reject(bytes > roomBytes ? shareExceeded(sender, historyUsage.bytesOf(user)) : tooManyRequests());

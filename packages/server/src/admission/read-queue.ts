@@ -1,8 +1,9 @@
 // Admits reads, and accounts for their memory from the start of a read until its response has left the member.
 //
-// Each flow has a lane for each kind of read, so that its gets do not wait behind its own lists. Each lane has a share
-// of the memory (`budget.ts`). A tenant's is smaller, because a response takes several times its size until its garbage
-// is collected.
+// A *flow* is the calls of one user, or of one connection while authentication is disabled. Each flow has a *lane*, a queue with its
+// own account, for each kind of read, so that its gets do not wait behind its own lists. Each lane has a share of the memory
+// (`budget.ts`). A tenant, which is a user with a rate limit, has a smaller share, because a response takes several times its size
+// until its garbage is collected.
 //
 // - A read starts unless its lane has too many running, or is over its share. Then it waits, round-robin by connection.
 // - A client that has stopped reading can fill its user's lane. So that it does not block the user's other clients, a
@@ -12,7 +13,8 @@
 // - A call whose client has stopped reading is reset if another connection waits for its memory. So is a unary one
 //   while the whole budget is used.
 // - The size of a response is unknown in advance, so a read reports it as it grows. Beyond the lane's share, the read
-//   is streamed if it can be, and otherwise pauses. One paused read at a time may overdraw the budget and finish.
+//   is streamed if it can be, and otherwise pauses. One paused read at a time may *overdraw*: its bytes are taken
+//   out of the budget's count, so that it can finish.
 //
 // Invariants:
 // 1. No read is refused. A read waits only for running reads, for responses that are being read, for those of its
@@ -68,6 +70,7 @@ const MIN_SHARE = 1 / 128;
 /** How long an unread response keeps other reads waiting, and an unread overdrawn response others from overdrawing. */
 const MAX_UNREAD_MS = 5000;
 const UNREAD_CHECK_MS = 1000;
+/** A tenant's lane gets this fraction of the usual share of memory, and of the usual number of running reads. */
 const TENANT_FRACTION = 1 / 5;
 
 const CANCELLED = new GrpcError('cancelled', 'context canceled', { isAnswer: true });
@@ -84,6 +87,7 @@ interface Lane {
   /** Its reads and unsent responses, except for the overdrawn one. */
   readonly memory: Account;
   readonly connections: Map<string, Connection>;
+  /** The lane's read that has overdrawn, until its response has been sent. */
   overdrawn: Ticket | undefined;
   running: number;
   /** The connections that have started reads. */
@@ -263,6 +267,7 @@ export class ReadQueue {
     return bytesOf(lane) < shares * Math.max(lane.memory.shareBytes, MIN_SHARE * this.budget.capacityBytes);
   }
 
+  /** Returns whether the number of running reads allows one more. */
   #hasSlot({ isTenant, kind, running }: Lane): boolean {
     const fraction = isTenant ? TENANT_FRACTION : 1;
     if (kind !== 'point') return running < fraction * MAX_RUNNING_SCANS;
@@ -272,9 +277,13 @@ export class ReadQueue {
   #mayStart(connection: Connection): boolean {
     const { lane, started } = connection;
     if (!this.#hasSlot(lane)) return false;
+    // A connection that holds no read may start one in a full lane. For a tenant, that holds only for the first few connections,
+    // or until the lane has twice its share.
     if (lane.kind !== 'stream')
       return started > 0 ? this.#hasRoom(lane) : !lane.isTenant || lane.holders < MIN_CONNECTIONS || this.#hasRoom(lane, 2);
+    // The lane's oldest connection may add streams up to `MIN_STREAMS` whatever the memory.
     if (started > 0 && started < MIN_STREAMS && lane.connections.values().next().value === connection) return true;
+    // Any other stream needs free budget. A connection's first `MIN_STREAMS` may take the lane to twice its share.
     return this.budget.freeBytes > 0 && this.#hasRoom(lane, started < MIN_STREAMS ? 2 : 1);
   }
 
@@ -292,7 +301,10 @@ export class ReadQueue {
     if (lane.kind === 'point') this.#runningPoints += sign;
   }
 
-  /** A read that has failed keeps no bytes, because its call may be attempted again, and then releases only the new ticket. */
+  /**
+   * Ends the running of a read. Unless `keptBytes` is 0, its memory stays charged until the transport releases the call. A read that
+   * has failed keeps no bytes, because its call may be attempted again, and then releases only the new ticket.
+   */
   #finish(ticket: Ticket, keptBytes: number): void {
     if (ticket.state !== 'running') return;
     this.#unpause(ticket);
@@ -337,6 +349,7 @@ export class ReadQueue {
     this.#lanes.delete(lane.name);
   }
 
+  /** Whether memory is short: a read waits or is paused, or the whole budget is used. */
   get #isShort(): boolean {
     return this.#waiting.size + this.#paused.size > 0 || this.budget.freeBytes <= 0;
   }
@@ -359,15 +372,20 @@ export class ReadQueue {
     });
   }
 
+  /** Lets a paused read overdraw if invariant 2 allows it, and returns whether it did. */
   #overdraw(ticket: Ticket): boolean {
     const { lane } = ticket.connection;
+    // Unless it belongs to a write, the read must also hold the member's single overdraft, which `??=` gives it if that is free.
     if (lane.overdrawn !== undefined || (lane.kind !== 'write' && (this.#overdraft ??= ticket) !== ticket)) return false;
     lane.memory.add(-ticket.bytes);
     lane.overdrawn = ticket;
     return true;
   }
 
-  /** Runs periodically for as long as memory is short. */
+  /**
+   * Resets the calls whose clients have not read for `MAX_UNREAD_MS` and that keep others waiting. It also frees the overdraft of a
+   * response that has been sending for that long. It runs periodically for as long as memory is short.
+   */
   #resetUnread(): void {
     this.#unreadTimer = undefined;
     if (!this.#isShort || this.#sending.size === 0) return;
@@ -384,6 +402,11 @@ export class ReadQueue {
     for (const { call } of unread) call.reset?.();
   }
 
+  /**
+   * Returns whether the unread responses of a connection hold memory that others need. They do if they are unary and the whole budget
+   * is used, if another connection has a paused read in their lane, or if another connection's read waits for memory that they would
+   * free.
+   */
   #isInTheWay(own: Connection): boolean {
     const isFull = this.budget.freeBytes <= 0;
     if (isFull && own.lane.kind !== 'stream') return true;

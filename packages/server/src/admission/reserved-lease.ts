@@ -22,12 +22,13 @@ export async function proposeWithReservedLease(
     command.kind === 'write'
       ? { kind: 'write', request: { ...command.request, request: { txn, changes: command.request.request?.changes ?? [] } } }
       : { kind: 'txn', request: txn };
-  // This throws if the added level of nesting is one too many, which would otherwise stop every member.
+  // A trial decoding throws if the added transaction exceeds the nesting limit of protobuf. In the log, it would stop every member.
   decodeCommand(encodeCommand(rewritten));
   const response = restore(original, (await propose(rewritten)) as pb.TxnResponse | keyspb.WriteResponse);
   return command.kind === 'put' ? response.responses[0]?.response?.value : response;
 }
 
+/** Returns the transaction of a command, in which a put counts as a transaction of one operation. Undefined if it has none. */
 export function asTxn({ kind, request }: Unguarded): pb.TxnRequest | undefined {
   if (kind === 'put') return { compare: [], success: [putOp(request)], failure: [] };
   if (kind === 'write') return request.request?.txn;
@@ -48,6 +49,7 @@ function rewriteOp({ request }: pb.RequestOp): pb.RequestOp {
   return txnOp({
     compare: [pb.Compare.create({ key, target: pb.CompareTarget.LEASE, targetUnion: { case: 'lease', value: lease } })],
     success: [putOp({ ...request.value, lease: 0n, ignoreLease: true })],
+    // The state machine rejects this put with "lease not found", and with it the whole request.
     failure: [putOp({ key, lease })],
   });
 }

@@ -1,10 +1,15 @@
-// Finds the `Sender` of a call, and knows whether senders currently compete for the member.
+// Finds the `Sender` of a call, and knows whether senders currently compete for the member. A sender holds the limits and accounts of
+// one user, or of one connection that has no user.
 import { ApiError, type Caller } from '@distrokv/mvcc';
 import type { Credentials } from '../common/network/credentials.ts';
 import { Sender, type SenderBudgets, type SenderHost } from './sender.ts';
 
-/** A client that makes a call this often stays protected between its calls. */
+/**
+ * The member counts as contended for this long after work has come from two different sources. So a client that makes a call this often
+ * stays protected from the others between its calls.
+ */
 const CONTENDED_MS = 5000;
+/** Idle senders are forgotten whenever the number of senders has doubled since the last sweep, and is at least this. */
 const MIN_SWEEP_SIZE = 64;
 
 export interface SendersHost extends SenderHost {

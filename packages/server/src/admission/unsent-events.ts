@@ -6,7 +6,10 @@
 import type { Timer, Timers } from '@distrokv/env';
 import type { Account } from './budget.ts';
 
-/** Outputs are measured at the first interval while a stream waits for room, and otherwise at the second. */
+/**
+ * Outputs are measured after the short interval when a sender has used its share or a stream waits for room. They are otherwise
+ * measured after the long one, which also applies again once a measurement finds that no bytes have left.
+ */
 const MEASURE_MS = { waiting: 10, otherwise: 250 } as const;
 
 /** A stream or a connection. */
@@ -14,13 +17,14 @@ export interface Output {
   readonly unsentBytes: number;
 }
 
-/** A stream that cannot send. `resume` returns false if it must wait on. */
+/** A stream that has no room to send. `resume` returns false if it must keep waiting. */
 export interface Waiter {
   resume(): boolean;
 }
 
 export class UnsentEvents {
   readonly #timers: Pick<Timers, 'after'>;
+  /** For each output with unsent events, the sender's account and the bytes that are currently charged to it. */
   readonly #backlogs = new Map<Output, { readonly account: Account; bytes: number }>();
   readonly #waiters = new Set<Waiter>();
   #timer: Timer | undefined;
@@ -49,6 +53,7 @@ export class UnsentEvents {
     this.#timer?.cancel();
   }
 
+  /** Starts the timer. A running timer is replaced only to change from the long interval to the short one. */
   #schedule(isUrgent: boolean): void {
     if (this.#timer !== undefined && (this.#isUrgent || !isUrgent)) return;
     this.#timer?.cancel();

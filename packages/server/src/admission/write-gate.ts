@@ -1,8 +1,9 @@
-// What a client's command waits for before it is queued, so that it does not hold up the log once it is there. Its
-// sender's writes of other keys pass it meanwhile.
+// Holds a client's command back before it is queued for the Raft log, if it would otherwise hold up the log once it is there.
+// Meanwhile, the same sender's writes of other keys pass it. A sender is a user, or a connection without one. A command waits for:
 //
-// 1. Large deletes of its keys. Behind one in the log, it would have to wait for it (mvcc/src/apply/deletions.ts). It does
-//    not wait for those that others send meanwhile, or a stream of them would starve it. A small delete is an ordinary write.
+// 1. Large deletes of its keys. In the log, the command could not be applied until such a delete had finished
+//    (mvcc/src/apply/deletions.ts). It does not wait for the deletes that other senders queue after its arrival, because a stream of
+//    them would starve it. A small delete is an ordinary write.
 // 2. The scan of its compares of many keys, which then need only be validated (mvcc/src/compare.ts).
 // 3. Its sender's earlier writes of its keys that wait here, so that the writes of a key keep their order.
 // 4. An earlier revocation of the lease that it revokes, which may turn out to be a large delete.
@@ -40,6 +41,7 @@ export interface WriteGateOptions {
 
 /** A command that later ones must not overtake: a large delete until it is applied, or one that waits here. */
 interface Blocker {
+  /** Blockers are numbered in the order in which they arise. */
   readonly number: number;
   readonly sender: Sender;
   readonly isDelete: boolean;
@@ -58,12 +60,18 @@ export class WriteGate {
     this.#options = options;
   }
 
+  /**
+   * Queues the command at once if it has nothing to wait for. Otherwise the command is registered with the queues as a waiting write,
+   * which they may refuse, and is queued when `#pass` finds the way free.
+   */
   submit(sender: Sender, logged: LogCommand, call: WriteCall): Promise<CommandResult> {
     const compares = rangesOf(logged, 'compare');
     const needsScan = compares.length > 0 && (isYieldForced('step') || this.#countKeys(compares) >= LARGE_DELETE_KEYS);
     if (!needsScan && this.#blockerOf(sender, logged, Infinity) === undefined) return this.#queue(sender, logged, call);
     return new Promise((resolve, reject) => {
-      const [left, refusal] = [Promise.withResolvers<void>(), new AbortController()];
+      /** Resolves when the command leaves the gate, whether it is queued or refused. */
+      const left = Promise.withResolvers<void>();
+      const refusal = new AbortController();
       const leave = (): void => {
         write.leave();
         left.resolve();
@@ -80,12 +88,16 @@ export class WriteGate {
       };
       this.#pass(sender, write, needsScan, refusal.signal, queue).catch(refuse);
       const scope = scopeOf(unguarded(logged.decode()));
-      // Whatever a write of one key waits for also stops the later writes of that key.
+      // A waiting write of several keys blocks its sender's later writes of those keys. A write of one key need not, because whatever
+      // it waits for also stops the later writes of that key.
       if (scope !== 'everything' && (scope.length > 1 || scope[0]?.single === false)) this.#block(sender, false, scope, left.promise);
     });
   }
 
-  /** Calls `queue` in the same step in which it finds the way free. */
+  /**
+   * Waits for each blocker, and scans the compares if needed. It calls `queue` in the same step in which it finds the way free, so that
+   * no new blocker can arise in between.
+   */
   async #pass(
     sender: Sender,
     write: WaitingWrite,
@@ -108,13 +120,17 @@ export class WriteGate {
     const { run, store } = this.#options;
     const command = write.logged.decode();
     const txn = txnOf(unguarded(command)) as pb.TxnRequest;
-    write.expiresMs = Infinity; // Work that has started is finished.
+    write.expiresMs = Infinity; // Once its scan has begun, the write no longer expires while it waits.
     const scanned = await run(store.reads.scanCompares(txn), sender, signal);
     return scanned === txn
       ? write.logged
       : Object.assign(new LogCommand(replaceTxn(command, scanned)), { outageWait: write.logged.outageWait, place: write.logged.place });
   }
 
+  /**
+   * Submits the command to the write queues. A large delete or a revocation blocks the later commands that it concerns until it is
+   * applied.
+   */
   #queue(sender: Sender, logged: LogCommand, call: WriteCall): Promise<CommandResult> {
     const deletes = rangesOf(logged, 'requestDeleteRange');
     const deletedKeys = this.#countKeys(deletes);
@@ -148,7 +164,10 @@ export class WriteGate {
     }
   }
 
-  /** Returns a promise if the command must wait. Of the blockers after `lastEarlier`, only its sender's deletes count. */
+  /**
+   * Returns a promise if the command must wait. Of the blockers up to number `lastEarlier`, which arose before the command, all deletes
+   * and its own sender's waiting writes count. Of later ones, only its own sender's deletes count.
+   */
   #blockerOf(sender: Sender, logged: LogCommand, lastEarlier: number): Promise<unknown> | undefined {
     const { deletions } = this.#options.store;
     const lease = this.#revocations.size === 0 ? undefined : revokedLeaseOf(logged);
@@ -162,6 +181,7 @@ export class WriteGate {
         : scope === 'everything' || scope.some((range) => deleted.some((each) => overlaps(range, each)));
     const counts = ({ number, isDelete, sender: other }: Blocker): boolean =>
       number <= lastEarlier ? isDelete || other.flow === sender.flow : isDelete && other.flow === sender.flow;
+    // First the blockers of this gate, and then the deletes that the store has applied and is still finishing in the background.
     const blocker =
       [...this.#blockers].findLast((each) => counts(each) && concerns(each.ranges)) ??
       deletions.affecting(scope, definitionOf(command.kind).addedBytes(command.request))[0] ??
