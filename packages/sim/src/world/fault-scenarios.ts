@@ -58,7 +58,7 @@ export class FaultScenarios {
     let healPrevious = (): void => {};
     for (let round = 0; round < CUT_ROUNDS && leader !== undefined && !this.#isHealing; round++) {
       const others: readonly Machine[] = shuffled(random, this.#others(leader));
-      // The leader may keep some followers on its side, but never a quorum.
+      // The leader may keep some followers on its side. If they make a quorum, it stays, and only the others are cut off.
       const allies = random.below(Math.floor(others.length / 2) + 1) - (others.length % 2 === 0 ? 0 : 1);
       const heal = this.#isolate([leader, ...others.slice(0, Math.max(0, allies))]);
       healPrevious();
