@@ -54,6 +54,8 @@ const GAP_MS = TTL_MS + 1200;
 const ELECTION_MS = 5000;
 /** The number of log entries that a member has to apply again after a crash, besides those of the other features. */
 const BACKLOG = 20;
+/** How long the machine is busy after the crash. Reading one key can then take 50 ms, so a longer time would make calls time out. */
+const BUSY_MS = 2000;
 /** This lets a request arrive while the member is still stalled. */
 const DELIVERY_MS = 5;
 
@@ -107,6 +109,7 @@ async function crashAndStart({ site, features }: Setting): Promise<void> {
   await world.sleep(GAP_MS);
   // On a busy machine, timers and requests get their turns while the log is applied again.
   world.yields.start();
+  world.spawn(() => world.sleep(BUSY_MS).then(() => world.yields.stop()));
   machine.start();
   const server = await machine.process?.started;
   // A client can connect as soon as the port is open, whereas `open` waits for the member.

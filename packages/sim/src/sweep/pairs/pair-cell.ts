@@ -161,10 +161,10 @@ async function checkRow(
   const pending = expiredKeys.flatMap((key) => [fromUtf8(key), fromUtf8(key)]);
   const changes = all.filter(({ key }) => !pending.includes(key) || pending.splice(pending.indexOf(key), 1).length === 0);
   const failure = features.includes('no quorum') ? FAILURES['no leader'] : undefined;
-  // A member forgets its tokens in a crash, and the new login is a request with a timeout of its own.
-  const logins = features.includes('authentication') && features.includes('a crash') ? 1 : 0;
+  // After a crash, the first request waits for the client to connect again. It may be a login or a probe, which has its own timeout.
+  const reconnects = features.includes('a crash') ? 1 : 0;
   checkCalls(
-    { row: { ...row, timeouts: (row.timeouts ?? 1) + logins }, isEtcd: way === 'on etcd', failure, requestsAlone: Infinity },
+    { row: { ...row, timeouts: (row.timeouts ?? 1) + reconnects }, isEtcd: way === 'on etcd', failure, requestsAlone: Infinity },
     { calls: [call], changes: [changes], struckMs: startMs, requests: 0 },
   );
 }
