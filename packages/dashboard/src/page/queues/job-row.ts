@@ -1,4 +1,8 @@
 // One job on the Queues page: its facts, its value, steps and stack trace when it is opened, and the buttons that act on it.
+//
+// A job with steps stores the result of each step, and can wait in one, either for a time (`sleep`) or for a message. `receive` waits for
+// the message that has the step's own name, and `waitFor` for any of a list of names. Both are stored with the kind 'receive', and only a
+// `waitFor` has the list `messages`.
 import { utf8 } from '@distrokv/base';
 import { formatDuration, measureText } from '@distrokv/pictures';
 import type { JobReport, StoredStep, TrailReport } from '@distrokv/queue-store';
@@ -26,6 +30,7 @@ interface JobRowsProps {
 }
 
 export function JobRows({ queue, jobs, perform }: JobRowsProps): JSX.Element {
+  // A row's key includes the mod revision, so a job that has been written again gets a new row, without what the old row had loaded.
   return h(
     'ul',
     {},
@@ -107,7 +112,7 @@ function JobRow({ queue, job, perform }: Omit<JobRowsProps, 'jobs'> & { readonly
   );
 }
 
-/** A `receive` has the name of its message, and a `waitFor` lists its messages. */
+/** Quotes the names of the messages that would end a wait: the list of a `waitFor`, or else the name of the `receive` step. */
 function awaitedMessages({ name, messages = [name] }: StoredStep): string {
   return messages.map((message) => `"${displayString(message)}"`).join(' or ');
 }
@@ -115,6 +120,8 @@ function awaitedMessages({ name, messages = [name] }: StoredStep): string {
 function runNowQuestion({ id, dueMs = 0 }: JobReport, waitingFor: StoredStep | undefined): Question {
   const job = `job ${displayString(id)}`;
   const step = displayString(waitingFor?.name ?? '');
+  // What becomes of a message that arrives after the timeout. After a `receive`, which has no `messages`, the queue normally refuses it.
+  // After a `waitFor`, the queue stores it, and a later wait can take it.
   const lateFate = waitingFor?.messages === undefined ? 'refused' : 'left to a later wait';
   if (waitingFor?.kind === 'receive')
     return {
@@ -132,6 +139,7 @@ function runNowQuestion({ id, dueMs = 0 }: JobReport, waitingFor: StoredStep | u
 
 function stepLines({ finished, waitingFor }: TrailReport): string[] {
   const lines = finished.map(({ name, result, message, failure, isTimedOut }) => {
+    // A step shows the first of these that it has: its failure, its timeout, the message that it received, or its result ("done" if none).
     const returned = message ?? utf8(result === undefined ? 'done' : JSON.stringify(result));
     const outcome = failure === undefined ? (isTimedOut ? utf8('timed out') : returned) : utf8(failure);
     return `${displayString(name)}: ${escapeBytes(outcome.subarray(0, MAX_MESSAGE_CHARS))}${outcome.length > MAX_MESSAGE_CHARS ? '…' : ''}`;
@@ -144,6 +152,7 @@ function stepLines({ finished, waitingFor }: TrailReport): string[] {
 function factsOf({ state, group, priority, attempts, dueMs = 0, failure, token }: JobReport, waitingFor: StoredStep | undefined): string[] {
   const made = attempts === 0 ? 'No attempts' : attempts === 1 ? '1 attempt' : `${attempts} attempts`;
   const due = `Due since ${timeText(dueMs)} (${measureText(formatDuration(Math.max(0, Date.now() - dueMs)))})`;
+  // A job with steps loses its recorded failure when it suspends itself, so one without a failure is not waiting for a retry.
   const next = token !== undefined && failure === undefined ? 'Continues at' : 'Next attempt at';
   const wait =
     waitingFor?.kind === 'receive'
