@@ -15,7 +15,7 @@ export interface KeepaliveState {
   readonly settingsReceived: boolean;
   /** Whether a field block has started and is not complete yet. */
   readonly isInFieldBlock: boolean;
-  /** See `Connection.tick`. */
+  /** Whether this process has stalled since the last tick. The peer's replies may then be unread, so this tick enforces no timeout. */
   readonly afterStall: boolean;
 }
 
@@ -35,7 +35,10 @@ export class Keepalive<Context> {
   readonly #pingsInFlight = new Set<number>();
   #lastPingAt = -Infinity;
   #strikes = 0;
-  /** The quoted debug data of the peer's last GOAWAY that carried an error. */
+  /**
+   * The quoted debug data of the peer's last GOAWAY that carried an error. It and `goawayCode` affect no timeout. They are only stored, so
+   * that `Connection.disconnected` can report the peer's reason when the socket closes later.
+   */
   goawayDebug: string | undefined;
   goawayCode: ErrorCode = ErrorCode.noError;
 
@@ -52,7 +55,10 @@ export class Keepalive<Context> {
       this.#lastReceivedAt = nowMs;
     } else this.#lastTickIntervalMs = Math.max(0, nowMs - this.#nowMs);
     this.#nowMs = nowMs;
+    // The token bucket that limits frame floods has no clock either, so it is refilled here, where the elapsed time is known.
     this.#core.abuseLimiter.refill(this.#lastTickIntervalMs);
+    // Any bytes from the peer prove that it is alive, and so answer a keepalive PING. Without any, the connection counts as idle, and
+    // `shrink` frees its output buffer unless that holds unsent bytes.
     if (this.receivedSinceTick) {
       this.receivedSinceTick = false;
       this.#lastReceivedAt = nowMs;
@@ -106,6 +112,7 @@ export class Keepalive<Context> {
         this.#core.handler.onPong?.(value);
         return true;
       case PingPurpose.keepalive:
+        // Nothing is cleared here. Like any other bytes, the ACK has set `receivedSinceTick`, so the next tick ends the wait.
         return this.#keepaliveSentAt !== undefined;
       case PingPurpose.shutdown:
         if (this.#shutdownSentAt === undefined) return false;
