@@ -1,24 +1,23 @@
-// Continuous backup, the basis of point-in-time restore.
+// Continuous backup, the basis of point-in-time restore. This file schedules the work and reports its health.
 //
-// A periodic snapshot loses every write since it was taken. The Raft log already records every write in order, so the
-// leader does what PostgreSQL does with its WAL. It occasionally uploads a base backup, which is a checkpoint of the
-// storage engine (`base-backup.ts`), and every five seconds it ships the newly committed log entries as a segment
-// (`log-shipper.ts`). A restore loads a base backup and replays the log up to the requested time, revision or position
-// (`point-in-time-restore.ts`). Shipping is asynchronous, so losing the whole cluster can lose the last few seconds of
-// acknowledged writes. A graceful stop loses none, because each member then ships what it has applied.
+// A periodic snapshot loses every write since it was taken, so the leader does with the Raft log what PostgreSQL does with its WAL. It
+// occasionally uploads a base backup, which is a checkpoint of the storage engine (`base-backup.ts`), and every five seconds it ships the
+// newly committed entries as a segment (`log-shipper.ts`). A restore loads a base backup and replays the log up to the requested point
+// (`point-in-time-restore.ts`). Shipping is asynchronous, so a slow or failing target blocks no other member, but losing the whole cluster
+// can lose the last few seconds of acknowledged writes. A graceful stop loses none, because each member then ships what it has applied.
 //
-// A log index identifies a state only within one history. After a restore, two clusters share a prefix of the log and
-// then diverge, so each incarnation of a cluster writes to its own timeline, a separate directory in the backup target
-// (`timelines.ts`).
+// A log index identifies a state only within one history. After a restore, two clusters share a prefix of the log and then diverge, so each
+// incarnation of a cluster writes to its own timeline, a separate directory in the backup target (`timelines.ts`).
 //
-// A store that restores itself cannot count on its disk. It fences its predecessor, and its writes wait for the target (`run.ts`).
+// A store that restores itself at each start cannot count on its disk. Each start is a "run", which fences its predecessor, and whose
+// writes wait for the target (`run.ts`). While its first base backup is being uploaded, a "link" may stand in for that: a small object that
+// records how to repeat the restore (`base-link.ts`).
 //
-// In each "round", the leader inspects the target, ships the new entries, and rewrites the "head", the object that says how far the
-// backup is complete. A target may bill each request, so while nothing is written, the leader only renews the head, once a minute.
+// In each "round", the leader inspects the target, ships the new entries, and rewrites the "head", the object that says how far the backup
+// is complete. A target may bill each request, so while nothing is written, the leader only renews the head, once a minute.
 //
-// This file schedules the work and reports its health. A slow or failing target blocks no other member. A new base
-// backup is due when the last one uses a different key, is older than `everyMs`, or is followed by more log than half
-// its own size, when an object that the latest state depends on is lost, and after a purge.
+// A new base backup is due when the last one uses a different key, is older than `everyMs`, or is followed by more log than half its own
+// size, when an object that the latest state depends on is lost, and after a "purge", which erases deleted data from the members' files.
 import { type LogIndex, Throttle, hex, logIndex, messageOf } from '@distrokv/base';
 import { type Timer, allowManyListeners } from '@distrokv/env';
 import type { Entry } from '@distrokv/raft';
@@ -67,17 +66,17 @@ type Task = keyof typeof FAILURE_MESSAGES;
 
 export interface ContinuousBackupOptions extends RunOptions {
   readonly replica: Pick<Replica, 'id' | 'leader' | 'isCurrent' | 'canPropose' | 'linearize' | 'propose' | 'status'>;
-  /**
-   * The directory for temporary checkpoints, on the same file system as the storage engine. The member removes
-   * leftovers from earlier runs at startup.
-   */
+  /** Holds temporary checkpoints. It must be on the storage engine's file system. The member removes leftovers at startup. */
   readonly directory: string;
   readonly isEmbedded: boolean;
   /** Called if the target is refused, if the store has been replaced, or if the Raft log is corrupt and there are peers to recover from. */
   readonly onFatal: (error: DamageError | RefusedTargetError | ReplacedError) => void;
 }
 
-/** Runs the backup of one member. Every member takes time marks, but only the leader runs shipping rounds. */
+/**
+ * Runs the backup of one member. Only the leader runs rounds, but every member takes a "mark" each second: the time and its applied index.
+ * Log entries have no timestamps, so the marks are what dates them (`time-marks.ts`).
+ */
 export class ContinuousBackup {
   failures = 0;
   /** How often an object that the latest state depends on was found to be missing or corrupt. */
@@ -94,7 +93,7 @@ export class ContinuousBackup {
   /** Lifts the rate limit of the running base backup. */
   #hurry: PromiseWithResolvers<void> | undefined;
   #lastRoundAtMs = -Infinity;
-  /** A purge waits for a base backup at this index or later. */
+  /** A purge waits for a base backup at this index or later, which no longer contains the erased data. */
   #wantedBaseIndex = 0;
   /** Undefined on a follower, and on the leader until it has read the state of the target. */
   #shipper: LogShipper | undefined;
@@ -193,6 +192,7 @@ export class ContinuousBackup {
     if (replica.leader !== replica.id) return false;
     this.#hurry?.resolve();
     const { end, base } = this.#shipper ?? {};
+    // The shipped log reaches `end`. A base backup that is still only a link counts as none, because its files are not uploaded yet.
     if (((part === 'log' ? end : base?.isLinked === true ? 0 : base?.index) ?? 0) >= index) return true;
     if (part === 'base') this.#wantedBaseIndex = Math.max(this.#wantedBaseIndex, index);
     const failure = this.#failing.get('ship') ?? (part === 'base' ? this.#failing.get('base') : undefined);
@@ -202,7 +202,10 @@ export class ContinuousBackup {
     return false;
   }
 
-  /** Runs rounds, without a rate limit, until the backup has `position`, or the target is found to be silent. */
+  /**
+   * Runs rounds, without a rate limit, until the backup has `position`, or the target does not answer. It waits only for what a restore
+   * needs: the log, and a first base backup or its link. With `isThorough`, it also waits for any running base backup, merge or pruning.
+   */
   async #catchUp(position: Position, isThorough: boolean): Promise<void> {
     this.#leaderState ??= { ticks: 0, completeAtMs: this.#options.env.clock.monotonicMs() };
     this.#failing.delete('base');
@@ -257,10 +260,8 @@ export class ContinuousBackup {
   }
 
   /**
-   * Stops the backup, after trying for up to `withinMs` to ship the tail of the log. The member must no longer be
-   * acknowledging writes. If it `hasFailed`, its replica is not used.
-   *
-   * @returns The reason why the backup lacks writes, if that has been reported.
+   * Stops the backup, after trying for up to `withinMs` to ship the tail of the log. The member must no longer be acknowledging writes. If
+   * it `hasFailed`, its replica is not used. Returns the reason why the backup lacks writes, if that has been reported.
    */
   async stop(withinMs = 0, hasFailed = false): Promise<string | undefined> {
     const { logger, settings, terms } = this.#options;
@@ -274,6 +275,7 @@ export class ContinuousBackup {
       logger.warn(`the last entries of the log are not in the backup${outlook}`, { reason });
       settings.onFailure?.({ message: messageIn(terms, error), error, isAtStop: true });
     };
+    // If a later run has replaced this one, that must be on disk before it is reported, because the application may then exit.
     if (this.#run?.replaced) await this.#run.noteReplaced(this.#run.replaced);
     if (this.#run?.replaced && this.#run.isServing) report(this.#run.replaced);
     else if (withinMs > 0 && position.index > 0) await this.#within(withinMs, this.#shipTail(position, hasFailed)).catch(report);
@@ -283,13 +285,14 @@ export class ContinuousBackup {
     this.#hurry?.resolve();
     // The base backup is the only task that still uses this member's files after its calls are aborted.
     await this.#running.get('base');
+    // The replacement may have been discovered only during the waits above. `noteReplaced` does its work only once.
     if (this.#run?.replaced) await this.#run.noteReplaced(this.#run.replaced);
     return reason;
   }
 
   /**
-   * The index of the last shipped entry. Log truncation must keep later entries, because they are not in the backup
-   * yet. Until it has read the target, a member that leads or may be about to keeps everything.
+   * The index of the last shipped entry. Log truncation must keep later entries, because they are not in the backup yet. Until it has read
+   * the target, a member that leads or may be about to keeps everything.
    */
   get neededAfter(): LogIndex | undefined {
     const { id, leader = id } = this.#options.replica;
@@ -297,9 +300,8 @@ export class ContinuousBackup {
   }
 
   /**
-   * Ages in seconds, or undefined unless this member is the leader. `age` is the time since the backup was last known
-   * to be complete, or else since this member became leader. `baseBackupAge` is the age of the newest base backup, if
-   * there is one.
+   * Ages in seconds, or undefined unless this member is the leader. `age` is the time since the backup was last known to be complete, or
+   * else since this member became leader. `baseBackupAge` is the age of the newest base backup, if there is one.
    */
   get ages(): { readonly age: number; readonly baseBackupAge: number | undefined } | undefined {
     const { env, replica } = this.#options;
@@ -366,8 +368,7 @@ export class ContinuousBackup {
     const atMs = env.clock.monotonicMs();
     this.failures++;
     this.#failing.set(task, { error, atMs });
-    // Wait a whole round before the next call. Calls keep a process alive, so without a pause it would never exit when its work is
-    // done.
+    // Wait a whole round before the next call. Calls keep a process alive, so without a pause it could never exit.
     if (error instanceof SilentTargetError) this.#leaderState.ticks = 1;
     if (!this.#errors.admit(atMs)) return;
     logger.error(FAILURE_MESSAGES[task], { to: settings.place.title, reason: messageOf(error) });
@@ -430,8 +431,8 @@ export class ContinuousBackup {
       if (this.#shipper?.base === undefined) throw new Error('the store has stopped after an error');
       if (this.#shipper.hasWritesUpTo(position)) return;
     } else if (this.#options.replica.isCurrent) {
-      // A sole member knows that nothing else was acknowledged, so it can advance the head too. The next start is
-      // shorter if it finds more than a link.
+      // A sole member knows that nothing else was acknowledged, so it can advance the head too. If the base backup is still only a link,
+      // the member also waits for the upload, which makes the next start shorter.
       await this.#catchUp(position, this.#shipper?.base?.isLinked === true);
       const reason = this.#shortfall(position);
       if (reason === undefined) return;
@@ -441,7 +442,8 @@ export class ContinuousBackup {
     if (this.#shipper?.base === undefined) await this.#running.get('base');
     if (this.#isStopped) return;
     const shipper = this.#shipper;
-    // Until a restored cluster has a timeline ID, `timelineIdOf` names a directory that other clusters use.
+    // Without a timeline ID, `timelineIdOf` names a directory that other clusters use. A cluster that was upgraded from the first release
+    // already backs up there, and may go on. Any other, such as a restored one, must get its ID first.
     const { id, origin } = timelineOf(this.#options.store);
     if (shipper === undefined && id === undefined && origin !== 'upgrade') throw new Error('the cluster has no timeline yet');
     this.#detach('this member is shutting down');
@@ -451,8 +453,7 @@ export class ContinuousBackup {
   #shipperOptions(): LogShipperOptions {
     const { env, settings, store, log } = this.#options;
     const signal = allowManyListeners(this.#abort.signal);
-    // Unencrypted objects are safe to read here: the shipper only compares them with its own log and never re-encrypts
-    // them.
+    // Unencrypted objects are safe to read here: the shipper only compares them with its own log and never re-encrypts them.
     const { place, keys, restores } = settings;
     const archive = new Archive(place, { env, keys, allowsUnencrypted: true, timeoutMs: callTimeoutMs(place), signal });
     const run = this.#run?.name === undefined ? undefined : { name: this.#run.name, checkFence: this.#run.checkFence.bind(this.#run) };
@@ -551,12 +552,14 @@ export class ContinuousBackup {
     });
     const isFirst = shipper.base === undefined;
     shipper.base = base;
+    // `logBytes` measures the log after the newest base backup, so keep only what was shipped since this one began.
     shipper.logBytes -= logBytes;
     logger.info('base backup complete: made a copy for the backup target', {
       to: timelineDirectory(archive, timeline),
       bytes: base.bytes,
       revision: base.revision,
     });
+    // This makes pruning due, so `#onComplete` starts it if the lines below do not.
     shipper.prunedAtMs = -Infinity;
     if (isFirst) this.#startTask('ship', () => this.#shipRound());
     else if (!this.#isStopping) this.#startTask('prune', () => this.#prune(shipper));
@@ -581,7 +584,7 @@ export class ContinuousBackup {
   async #merge(shipper: LogShipper, recent: readonly Segment[]): Promise<void> {
     const archive = new Archive(shipper.archive, { allowsUnencrypted: false });
     const onCorrupt = (segment: Segment): void => void (shipper.corruptSegment = segment);
-    // With a segment for each write, one merge in each round would not keep up.
+    // If writes wait for the target (`isGated`), each upload of them is a segment, and one merge in each round would not keep up.
     do {
       const { timeline, writer, base } = shipper;
       const pending = recent.filter(({ index }) => index > shipper.mergedIndex);
