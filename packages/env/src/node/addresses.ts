@@ -11,10 +11,16 @@ type Resolve = (name: string, options: LookupAllOptions, callback: Callback) => 
 const BYPASS_INTERVAL_MS = 1000;
 
 /**
- * Keeps names that get no answer from delaying the others. libuv runs only two lookups at a time and cannot cancel one, so
- * all callers share one lookup per name, and the names whose last lookup timed out share one thread. The other is left to the
- * application. A lookup may thus wait behind others, or for a reply that was lost. Once it is a second old, its callers
- * therefore also ask `bypass`, at most once a second, and take the first answer.
+ * Wraps `resolve` so that names that get no answer do not delay the others.
+ *
+ * Each lookup blocks a thread of libuv's pool. By default, libuv runs only two lookups at a time, and it cannot cancel a running one. So
+ * two unanswered lookups would stall all others in the process. Three rules limit that:
+ *
+ * 1. Callers that ask for the same name, with the same options, share one lookup.
+ * 2. Names whose last lookup timed out are looked up one after another. Together they take one thread, which leaves the other to healthy
+ *    names and to the application.
+ * 3. A lookup may still wait behind others, or for a reply that was lost. Once it is a second old, its callers also ask `bypass`, at most
+ *    once a second, and take the first answer. The default runs the program `getent` in a child process, which needs no libuv thread.
  */
 export function sharingLookups(resolve: Resolve, bypass: typeof getent = getent): Resolve {
   /** For each running lookup, the function that adds a caller to it. */
@@ -22,16 +28,20 @@ export function sharingLookups(resolve: Resolve, bypass: typeof getent = getent)
   const timedOut = new Set<string>();
   /** Resolves when the latest lookup of a name in `timedOut` has ended. */
   let sharedThread: Promise<void> = Promise.resolve();
+  /** Starts or queues a lookup, and returns the function that adds a caller to it. */
   const start = (key: string, name: string, options: LookupAllOptions): ((callback: Callback) => void) => {
     const waiting: Callback[] = [];
     const ended = new AbortController();
-    // The bypass runs only if, since its last run, both the interval has passed and a caller has joined.
+    // The bypass runs only if both flags are set, and it clears both. The timer sets `isDue` every second, and each caller that joins sets
+    // `hasNewCaller`. So a lookup that hangs starts no further processes unless somebody asks again.
     let isDue = false;
     let hasNewCaller = false;
+    /** Answers and removes the waiting callers. After an answer from the bypass, the lookup goes on, and new callers can join it. */
     const answer: Callback = (error, addresses) => waiting.splice(0).forEach((callback) => callback(error, addresses));
     const bypassIfDue = (): void => {
       if (!isDue || !hasNewCaller || waiting.length === 0) return;
       isDue = hasNewCaller = false;
+      // A failure of the bypass is ignored, because it may only mean that `getent` is missing. The callers go on waiting.
       bypass(name, options, ended.signal).then(
         (addresses) => answer(null, addresses),
         () => {},
@@ -41,6 +51,7 @@ export function sharingLookups(resolve: Resolve, bypass: typeof getent = getent)
       isDue = true;
       bypassIfDue();
     }, BYPASS_INTERVAL_MS);
+    /** Takes the result of the lookup itself, and stops any bypass. EAI_AGAIN is how the resolver reports a timeout. */
     const end: Callback = (error, addresses) => {
       if (error?.code === 'EAI_AGAIN') timedOut.add(name);
       else timedOut.delete(name);
@@ -54,6 +65,7 @@ export function sharingLookups(resolve: Resolve, bypass: typeof getent = getent)
         (addresses) => end(null, addresses),
         (error: NodeJS.ErrnoException) => end(error, []),
       );
+    // Rule 2: the lookup waits until the previous one on the shared thread has ended, however that ends.
     if (timedOut.has(name)) sharedThread = sharedThread.then(lookUp, lookUp);
     else void lookUp();
     return (callback) => {
@@ -92,6 +104,7 @@ export function rotatingLookup(attempt: number, resolve: Resolve = sharedLookup)
       if (name === 'localhost' && !addresses.some(({ family }) => family === 4)) addresses.push({ address: '127.0.0.1', family: 4 });
       const from = attempt % Math.max(1, addresses.length);
       const [first, ...others] = [...addresses.slice(from), ...addresses.slice(0, from)];
+      // The lookup's error is passed on only if there is no address, so `localhost` resolves even if its lookup fails.
       if (first === undefined) callback(error, []);
       else if (options.all === true) callback(null, [first, ...others]);
       else callback(null, first.address, first.family);
