@@ -45,8 +45,12 @@ export interface CodecIncrement {
 }
 
 /**
- * Returns whether an increment could reach a count that its codec does not read. The server knows no codec, so the client must
- * then check the sum, and the server add under a condition (decisions/0027-rules-for-values.md).
+ * Returns whether an increment could reach a count that its codec does not read. The server knows no codec, so the client must then check
+ * the sum, and the server add under a condition (decisions/0027-rules-for-values.md).
+ *
+ * Two probes decide this, on the assumption that the valid counts form a range without gaps. `by` itself is the sum if the counter does not
+ * exist yet. If the codec also reads the extreme safe integer with the sign of `by`, then no bound lies in that direction, so a valid count
+ * stays valid.
  */
 export function isBounded({ by, codec }: CodecIncrement): boolean {
   return !reads(codec, by) || !reads(codec, Math.sign(by) * Number.MAX_SAFE_INTEGER);
@@ -60,10 +64,13 @@ export function addChecked({ key, by, codec }: CodecIncrement, stored: Uint8Arra
   const count = addToCounter(key, stored, by);
   const fault = misreading(codec, count);
   if (fault === undefined) return count;
+  // `count - by` is the count before the increment. If that was stored and invalid too, allow a step toward valid counts further ahead.
   if (stored !== undefined && !reads(codec, count - by) && hasValidAhead(codec, count, Math.sign(by))) return count;
   const { cause } = fault;
-  // If the codec has a schema that reads some other count, the amount is at fault, which is a SchemaError. A codec that reads no
-  // count at all is a mistake of the program, which is a plain TypeError.
+  // The increment is refused, and what remains is to choose the error. The amount is at fault, which is a SchemaError, if both hold:
+  // 1. The codec has a schema. That has either rejected the sum, or may have changed it, as a normalizing codec does when it clamps.
+  // 2. The codec reads some other count: the previous one, a lower one or a higher one.
+  // Otherwise the codec is unfit for counters. That is a mistake of the program, which is a plain TypeError.
   if (
     (cause instanceof SchemaError || isNormalizing(codec)) &&
     (reads(codec, count - by) || hasValidAhead(codec, count, -1) || hasValidAhead(codec, count, 1))
@@ -97,6 +104,7 @@ function describeExcess(codec: Codec<unknown>, valid: number, invalid: number): 
  */
 function hasValidAhead(codec: Codec<unknown>, count: number, direction: number): boolean {
   const distances = Array.from({ length: SAFE_INTEGER_BITS }, (_, i) => 2 ** i);
+  // `distance - 1` gives 0, 1, 3, 7 and so on, which includes zero itself, and `-distance` gives -1, -2, -4 and so on.
   const others = distances.flatMap((distance) => [count + direction * distance, distance - 1, -distance]);
   return others.some((other) => (other - count) * direction > 0 && reads(codec, other));
 }
@@ -108,6 +116,8 @@ function misreading<V>(codec: Codec<V>, count: number): { readonly cause: unknow
   try {
     const stored = encodeCounter(count);
     const read = decodeBorrowed(codec, stored);
+    // An object, such as the array that `bytes` returns, must encode to the stored form again. Any other value is compared as text, so both
+    // the number 5 from `json` and the string '5' from `text` pass.
     if (typeof read === 'object' ? equalBytes(encodeWith(codec, read), stored) : String(read) === String(count)) return undefined;
     return { cause: new TypeError('it would return another value') };
   } catch (cause) {

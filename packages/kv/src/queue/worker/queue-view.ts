@@ -1,5 +1,9 @@
 // A worker's view of its queue: the next jobs of each lane, the claims, the schedules, and whether the queue is paused.
 //
+// A "lane" is a key range of jobs with one priority, sorted by due time (lane.ts). A "claim" is the key by which a worker owns a job while
+// it runs it. A "group" is a set of jobs that must run one at a time and in order. The view keeps all groups in one `GroupLane`, which
+// offers only the first job of each. A "hold" blocks a group until the handler of its cancelled job has ended (group-holds.ts).
+//
 // A finished job stays in the store's history until that is compacted, and a range read steps over it. A worker that
 // looked for jobs from the start of the queue would slow down with every job ever finished. So the view is read once,
 // and one watch keeps it current. Further reads only continue where the last page of a lane ended.
@@ -82,6 +86,7 @@ export class QueueView {
     const read = readerUntil(session, signal);
     this.#read = async (range, more) => {
       const response = await read(range, more);
+      // If the store has no ID, as on etcd, the watch remembers a few of the pairs, to check after a reconnect that it is the same store.
       this.#source.sample(response.kvs, { hasValues: more?.keysOnly !== true });
       return response;
     };
@@ -141,28 +146,32 @@ export class QueueView {
       !this.#taken.has(id) &&
       (this.#claims.get(id)?.lease ?? ownLease) === ownLease &&
       (group === undefined || !this.#options.holds.has(group.name));
+    // After a lost claim, collect extra candidates, so that the last step can choose among them at random.
     const wanted = count + (this.#isContended ? SPREAD_JOBS : 0);
     this.#exhausted = undefined;
     if (this.#isPaused) return [];
     let jobs: QueuedJob[] = [];
     let priority = -Infinity;
     let mostJobs = Infinity;
+    // Collect the due jobs of the lanes from the highest priority down, and stop below the first priority that has any.
     for (const lane of this.#lanes.values()) {
       if (jobs.length > 0 && lane.priority < priority) break;
       const due = lane.due(nowMs, wanted, isFree);
+      // If the unread part of the lane may have more due jobs, take nothing yet. The caller then calls `readMore`, and tries again.
       if (due.length < wanted && lane instanceof Lane) {
         const range = lane.unreadRange(nowMs);
         this.#exhausted = range && { lane, range };
         if (range !== undefined) return [];
       }
-      // The groups that are still being read come next, and no job may overtake them.
+      // The groups that are still being read come next, and no job may overtake them. So take no more jobs than the loaded groups offer.
       if (lane instanceof GroupLane && lane.isLoading) mostJobs = due.length;
       if (mostJobs === 0) return [];
-      // Several lanes can have one priority.
+      // Several lanes can have one priority. Their jobs are merged by due time.
       jobs = jobs.length === 0 ? due : [...jobs, ...due].sort((a, b) => a.dueMs - b.dueMs || compareBytes(a.key, b.key));
       ({ priority } = lane);
     }
     jobs = jobs.slice(0, mostJobs);
+    // Take `count` consecutive candidates: the first ones or, after a lost claim, those from a random position.
     const from = this.#isContended && jobs.length > count ? this.#options.session.env.random.below(jobs.length - count + 1) : 0;
     this.#isContended = false;
     return jobs.slice(from, from + count).filter((job) => this.#markTaken(job));
@@ -210,8 +219,8 @@ export class QueueView {
   }
 
   /**
-   * The watch starts after the first read. Replaying the events since then makes the later reads consistent with it. It returns the rest
-   * of the work, if some groups remain to be read.
+   * Loads the view. The watch starts at the revision of the first read, and replaying the events since then makes the later reads
+   * consistent with it. If some groups remain to be read, this returns the function that reads them.
    */
   async #load(): Promise<((read: ReadRange) => Promise<void>) | undefined> {
     const { session, keys, scheduler, globalSlots, holds } = this.#options;
@@ -226,13 +235,18 @@ export class QueueView {
     ]);
     const lanes = allLanes.filter((lane) => this.#follows(lane));
     const groups = new GroupLane(keys, this.#options.checkForOrphan);
-    // If the lane was empty, the jobs that the replay adds before that moment are gone, and cannot be claimed out of turn.
+    // `findLanes` reads later than `revision`, and omits a lane of groups that is empty by then, so the view may lack that lane's older
+    // jobs. The replay can then make a job the first of its group too early. But every such job was gone when the lane was found empty, so
+    // none can be claimed out of turn.
     const reader = new GroupReader(keys, lanes.filter(isGroupLane), revision);
     const loadAllGroups = async (read: ReadRange): Promise<void> => {
       groups.load(await reader.readAll(read), session.env.clock.wallMs());
       groups.finishLoading();
     };
-    // A later load needs all groups at once, to tell which of the worker's jobs are gone.
+    // The first load reads only the oldest groups, so that their jobs can start early. There are three cases:
+    // 1. That read has found all groups, and the lane is complete.
+    // 2. It has found some. The lane stays `isLoading`, and the caller reads the others later.
+    // 3. It has found none, or this is a later load, which needs all groups to tell which of the worker's jobs are gone. All are read now.
     const first = this.#lanes.size === 0 ? await reader.readFirst(this.#read) : undefined;
     if (first !== undefined) groups.load(first.groups, session.env.clock.wallMs());
     if (first?.isAll === true) groups.finishLoading();
@@ -247,14 +261,21 @@ export class QueueView {
     return groups.isLoading ? loadAllGroups : undefined;
   }
 
+  /**
+   * Passes a watch event to the part of the view that its key belongs to. `globalSlots`, `holds` and `scheduler` each ignore the keys of
+   * the others.
+   */
   #apply(pair: mvccpb.KeyValue, isPut: boolean): void {
     const { session, keys, scheduler, globalSlots, holds } = this.#options;
     globalSlots?.apply(pair, isPut);
+    // `busy/<id>` is the claim on a job.
     const claimed = keys.idIn('busy', pair.key);
     if (claimed !== undefined)
       return void (isPut ? this.#claims.set(claimed, { lease: pair.lease, fence: pair.createRevision }) : this.#claims.delete(claimed));
+    // `job/<id>` says where the job's key is. Only the lane of groups follows it, to notice keys that are no longer jobs.
     const indexed = keys.idIn('job', pair.key);
     if (indexed !== undefined) return (this.#lanes.get(GROUP_LANE) as GroupLane | undefined)?.applyIndex(indexed, pair.value);
+    // A key under `todo/` is a job, and goes to its lane. Any other may be a hold, the flag that pauses the queue, or a schedule.
     const job = keys.readTodo(pair.key);
     if (job === undefined) holds.apply(pair, isPut);
     if (job === undefined) return equalBytes(pair.key, keys.paused) ? this.#setPaused(isPut) : scheduler.apply(pair, isPut);
