@@ -21,7 +21,10 @@ interface Side {
 }
 
 export class MirroredIndexes {
-  /** A run either begins with a full copy and then follows the source, or resumes an earlier run at a revision. */
+  /**
+   * A run either begins with a full copy and then follows the source, or resumes an earlier run at a revision. The command (mirror.ts) sets
+   * this once, just before it starts to follow the source's changes. This class only reads it.
+   */
   phase: 'copying' | 'following' | { readonly resumedAt: number } = 'copying';
   readonly #source: Side;
   readonly #target: Side;
@@ -76,8 +79,11 @@ export class MirroredIndexes {
   }
 
   /**
-   * Returns whether the mirror copies the indexes of the space that the destination calls `name`. Throws CommandError if it would, but
-   * the destination has other records there.
+   * Returns whether the mirror copies the indexes of the space that the destination calls `name`. `IndexGate` asks this before it lets the
+   * mirror write to an indexed space.
+   *
+   * For a space that is not known yet, this reads the source's definition, checks that the destination's space is empty (in a full copy) or
+   * matches the source (with `--rev`), and remembers the space. Throws CommandError if that check fails.
    */
   async has(name: Uint8Array): Promise<boolean> {
     if (this.#known.has(hex(name))) return true;
@@ -89,7 +95,10 @@ export class MirroredIndexes {
     else {
       const { resumedAt } = this.phase;
       const [copy] = (await this.#target.client.get(definitionKeyOf(name))).kvs;
-      // The source's entries would not fill an index that only the destination has.
+      // The source's entries would not fill an index that only the destination has. That is the case if all of these hold:
+      // 1. The source's definition is older than `resumedAt`, so this run will not copy it over the destination's.
+      // 2. The destination has a definition (`copy`).
+      // 3. That definition names an index that the source's lacks.
       if (original.modRevision < resumedAt && copy && !indexNamesIn(copy.value).isSubsetOf(indexNamesIn(original.value))) return false;
       await this.#checkIsCopy(name, resumedAt, '--rev continues a copy of the indexed space');
     }
@@ -123,6 +132,8 @@ export class MirroredIndexes {
       // As in a merge join, this is negative if only the source has the next key, and positive if only the destination has it.
       const order = !original ? 1 : !copy ? -1 : compareBytes(original.key, this.#atSource(copy.key));
       if (copy && order > 0) extra.set(hex(this.#atSource(copy.key)), copy.key);
+      // When `extra` is full, it is checked and emptied early. `kept` is one of its keys that the source has not deleted from `revision`
+      // on. The mirror would never remove that key from the destination, so it is a difference.
       const kept = extra.size < MAX_EXTRA_KEYS ? undefined : await this.#firstNotDeleted(extra, sourcePrefix, revision);
       if (kept !== undefined) return kept;
       if (original && order <= 0) {
@@ -158,6 +169,10 @@ export class MirroredIndexes {
     return kept;
   }
 
+  /**
+   * Returns the name of the space, if this change puts the definition of a mirrored space and that definition `isGuarding`: it has an index
+   * or a running rewrite of the records, so that plain writes to the space are refused.
+   */
   #definedBy({ key, value }: Change): Uint8Array | undefined {
     const name = nameInDefinitionKey(key);
     return name !== undefined && value !== undefined && this.#covers(name) && isGuarding(value) ? name : undefined;
@@ -167,6 +182,7 @@ export class MirroredIndexes {
     return concatBytes([this.#source.prefix, key.subarray(this.#target.prefix.length)]);
   }
 
+  /** Whether the space is under the prefix that the mirror writes to. */
   #covers(name: Uint8Array): boolean {
     const { prefix } = this.#target;
     return equalBytes(name.subarray(0, prefix.length), prefix);
