@@ -15,7 +15,7 @@ export const backupMutations: readonly Mutation[] = [
     find: 'hasFailed && this.#options.storage.store.members.length === 1',
     replace: 'false',
     scenario: 'backup-closes',
-    ciSeed: 3,
+    ciSeed: 1,
   },
   {
     name: 'backup: a write without a revision passes for idleness',
@@ -23,7 +23,7 @@ export const backupMutations: readonly Mutation[] = [
     find: '!entries.every(isTimekeeping)',
     replace: 'false',
     scenario: 'backup-closes',
-    ciSeed: 15,
+    ciSeed: 4,
   },
   {
     name: 'backup: a target that cannot be read counts as empty',
@@ -31,7 +31,7 @@ export const backupMutations: readonly Mutation[] = [
     find: 'if (!(await hasStartedBefore(env.fs, dataDirectory, configuredPaths)))',
     replace: "if (!String(error).includes('cannot be read'))",
     scenario: 'backup-closes',
-    ciSeed: 2,
+    ciSeed: 7,
   },
   {
     name: 'backup: a write is applied without a look at the fence',
@@ -54,6 +54,14 @@ export const backupMutations: readonly Mutation[] = [
     file: 'server/dist/operations/backup/target/catalog.js',
     find: "file === 'link' && hasGuard",
     replace: 'false',
+    // A shipper that misses its own link in the listing would upload a whole base backup before its first write.
+    also: [
+      {
+        file: 'server/dist/operations/backup/shipping/log-shipper.js',
+        find: '.every(({ name }) => name !== base.name)',
+        replace: '.length < 0',
+      },
+    ],
     scenario: 'deployments',
     ciSeed: 1,
   },

@@ -356,7 +356,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'indexes: a write does not compare the record whose entries it replaces',
     file: 'kv/dist/indexes/entries/plan.js',
-    find: 'conditions.push(unchanged(key, old?.modRevision ?? 0));',
+    find: 'expect(key, old?.modRevision ?? 0);',
     replace: '',
     scenario: 'records',
     ciSeed: 1,
@@ -571,7 +571,7 @@ export const mutations: readonly Mutation[] = [
     find: 'await log.whenDurable(logIndex(mark.index));',
     replace: '',
     scenario: 'periodic-sync',
-    ciSeed: 3,
+    ciSeed: 5,
   },
   {
     name: 'periodic sync: the fence of a lock is not synced',
