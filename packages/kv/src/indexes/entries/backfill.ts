@@ -35,7 +35,7 @@ export function ignoreSuperseded(error: unknown): undefined {
 }
 
 /** Waits until all the work has ended, also if some fails. It then rejects with an error that may have had an effect, or else the first. */
-export async function allEnded(work: readonly (Promise<unknown> | undefined)[]): Promise<void> {
+export async function allEnded(work: readonly Promise<unknown>[]): Promise<void> {
   const errors = (await Promise.allSettled(work)).flatMap((result) => (result.status === 'rejected' ? [result.reason as Error] : []));
   if (errors.length > 0) throw errors.find((error) => error instanceof KvError && error.maybeApplied) ?? (errors[0] as Error);
 }

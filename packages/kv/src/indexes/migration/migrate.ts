@@ -245,12 +245,13 @@ class Migration<V, K> {
     const chunks = scanRange(table.session, position.remaining, this.#call, CHUNK);
     let filled: Chunk | undefined;
     for (let { value: chunk } = await chunks.next(); chunk !== undefined;) {
-      const saving = filled && save(filled);
+      const saving = filled === undefined ? Promise.resolve() : save(filled);
       // A rewrite moves the position itself.
       if (state.rewriting) await saving;
-      const work = [chunks.next(), backfill.run(chunk.pairs), saving] as const;
-      await allEnded(work);
-      [filled, { value: chunk }] = [chunk, await work[0]];
+      const reading = chunks.next();
+      await allEnded([backfill.run(chunk.pairs), saving, reading]);
+      filled = chunk;
+      chunk = (await reading).value;
     }
     if (filled !== undefined) await save(filled);
     await this.#store(view, finished(state));
