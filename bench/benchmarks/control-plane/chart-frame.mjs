@@ -16,7 +16,7 @@ export const SERIES = [
 /** @param {number} coordinate */
 export const round = (coordinate) => Math.round(10 * coordinate) / 10;
 
-/** @type {(x: number, y: number, content: string, attributes?: string) => string} */
+/** @type {(x: number, y: number, content: string | number, attributes?: string) => string} */
 export const text = (x, y, content, attributes = '') => `<text x="${round(x)}" y="${y}"${attributes && ` ${attributes}`}>${content}</text>`;
 
 /** @param {Series} series */
