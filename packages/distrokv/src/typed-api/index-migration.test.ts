@@ -17,10 +17,6 @@ function afterBatch(action: () => void): (progress: MigrateProgress) => void {
   return ({ step, done }) => void (step === 'backfill' && done > 0 && action());
 }
 
-function asBackfillBegins(action: () => void): (progress: MigrateProgress) => void {
-  return ({ step, done }) => void (step === 'backfill' && done === 0 && action());
-}
-
 async function fill(space: Space<User>, count: number): Promise<void> {
   for (let first = 0; first < count; first += 50)
     await space.setMany(Array.from({ length: 50 }, (_, i) => [`${1000 + first + i}`, user(`${first + i}@`, { rank: first + i })]));
@@ -229,10 +225,10 @@ test('a dry run names every record at fault, and neither it nor a rewrite that m
 
 test('the previous version waits for a running migration, and neither its writes nor its start undo it', async (t) => {
   let gate: PromiseWithResolvers<void> | undefined;
-  let [scans, isHolding] = [0, false];
+  let isHolding = false;
   const { users, plain, until, count } = await setUpUsers(t, async (path, send) => {
     // This holds up the migration's second scan.
-    if (path.endsWith('/Range') && gate !== undefined && ++scans === 2) {
+    if (path.endsWith('/Range') && gate !== undefined && !isHolding) {
       isHolding = true;
       await gate.promise;
     }
@@ -240,7 +236,7 @@ test('the previous version waits for a running migration, and neither its writes
   });
   await fill(users, 150);
   const next = indexed(plain, { version: 2, indexes: RANKED });
-  const migration = track(next.migrate({ onProgress: asBackfillBegins(() => void (gate ??= Promise.withResolvers())) }));
+  const migration = track(next.migrate({ onProgress: afterBatch(() => void (gate ??= Promise.withResolvers())) }));
   await until(() => isHolding);
   const calls = [users.set('1', user('old')), users.migrate(), users.transaction(async (tx) => tx.delete('1000'))];
   const tracked = calls.map(track);
@@ -450,7 +446,7 @@ test('a migration that keeps being undone gives up', async (t) => {
   const { kv, users, plain } = await setUpUsers(t);
   await fill(users, 150);
   const previous = (await kv.get('users.index/state')) as string;
-  const onProgress = asBackfillBegins(() => void storeDefinition(kv, 'users', previous));
+  const onProgress = afterBatch(() => void storeDefinition(kv, 'users', previous));
   await assert.rejects(indexed(plain, { version: 2, indexes: RANKED }).migrate({ onProgress }), {
     code: 'conflict',
     message: /keep undoing/,

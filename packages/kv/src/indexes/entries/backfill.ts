@@ -34,12 +34,6 @@ export function ignoreSuperseded(error: unknown): undefined {
   throw error as Error;
 }
 
-/** Waits until all the work has ended, also if some fails. It then rejects with an error that may have had an effect, or else the first. */
-export async function allEnded(work: readonly Promise<unknown>[]): Promise<void> {
-  const errors = (await Promise.allSettled(work)).flatMap((result) => (result.status === 'rejected' ? [result.reason as Error] : []));
-  if (errors.length > 0) throw errors.find((error) => error instanceof KvError && error.maybeApplied) ?? (errors[0] as Error);
-}
-
 export interface BackfillOptions<V> {
   /** The indexes to which the records' entries are added. */
   readonly fill: readonly DeclaredIndex<V>[];
@@ -86,7 +80,9 @@ export class Backfill<V, K> {
         throw error;
       }
     };
-    await allEnded(Array.from({ length: this.#options.rewriteAt === undefined ? CONCURRENT_GROUPS : 1 }, work));
+    const results = await Promise.allSettled(Array.from({ length: this.#options.rewriteAt === undefined ? CONCURRENT_GROUPS : 1 }, work));
+    const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as Error] : []));
+    if (errors.length > 0) throw errors.find((error) => error instanceof KvError && error.maybeApplied) ?? (errors[0] as Error);
   }
 
   /**

@@ -21,8 +21,8 @@ import { prefixRange } from '../../common/key-range.ts';
 import { checkOptions } from '../../arguments/options.ts';
 import { warnIfRejected } from '../../common/promises.ts';
 import { type Condition, type Write, commit } from '../../spaces/commit.ts';
-import { type Chunk, scanRange } from '../../spaces/listing.ts';
-import { Backfill, Superseded, allEnded, concernsRecord, ignoreSuperseded, inSteps } from '../entries/backfill.ts';
+import { scanRange } from '../../spaces/listing.ts';
+import { Backfill, Superseded, concernsRecord, ignoreSuperseded, inSteps } from '../entries/backfill.ts';
 import { check, faultsOfIndexes } from './check.ts';
 import { CheckedFunctions } from '../entries/checked-functions.ts';
 import { dropEntries } from './drop.ts';
@@ -35,7 +35,7 @@ import { type State, canWrite, finished, isInvalid, isUnfinished, started, undon
 import type { Table, View } from '../definition/table.ts';
 import type { DryRunResult, MigrateOptions } from '../../api/indexes.ts';
 
-/** A crash repeats at most two chunks. */
+/** A crash repeats at most this many records. */
 const CHUNK = { mostKeys: 2000, isLatest: true } as const;
 /** A call gives up if it has to start the migration more often than this, because other processes keep undoing it. */
 const MAX_STARTS = 3;
@@ -231,7 +231,9 @@ class Migration<V, K> {
       },
     });
     const advance = await this.#progress.begin('backfill', [position.remaining], position.done);
-    const save = async ({ pairs, more }: Chunk): Promise<void> => {
+    // The next chunk is not read ahead. On a slow link, the responses to the commits would wait behind it, and time out.
+    for await (const { pairs, more } of scanRange(table.session, position.remaining, this.#call, CHUNK)) {
+      await backfill.run(pairs);
       position.done += pairs.length;
       const last = pairs.at(-1);
       if (more && last !== undefined) {
@@ -240,20 +242,7 @@ class Migration<V, K> {
         onCommit(await this.#commit(state.rewriting ? [view.condition, condition] : [view.condition], write));
       }
       advance(pairs.length, !more);
-    };
-    // While one chunk is filled, the next is read and the position after the previous one is saved, so the disk is never waited for alone.
-    const chunks = scanRange(table.session, position.remaining, this.#call, CHUNK);
-    let filled: Chunk | undefined;
-    for (let { value: chunk } = await chunks.next(); chunk !== undefined;) {
-      const saving = filled === undefined ? Promise.resolve() : save(filled);
-      // A rewrite moves the position itself.
-      if (state.rewriting) await saving;
-      const reading = chunks.next();
-      await allEnded([backfill.run(chunk.pairs), saving, reading]);
-      filled = chunk;
-      chunk = (await reading).value;
     }
-    if (filled !== undefined) await save(filled);
     await this.#store(view, finished(state));
   }
 
