@@ -31,7 +31,7 @@ const values = {
 /** Returns the options of a client that uses the service of a release. */
 function service(release) {
   const pem = JSON.parse(fs.readFileSync(`${work}/client.json`, 'utf8'));
-  const tls = { ca: pem['ca.crt'], cert: pem['tls.crt'], key: pem['tls.key'] };
+  const tls = { ca: Buffer.from(pem['ca.crt']), cert: Buffer.from(pem['tls.crt']), key: Buffer.from(pem['tls.key']) };
   return { endpoints: [`https://${release}.trial.svc:2379`], tls, username: 'root', password: PASSWORD };
 }
 
