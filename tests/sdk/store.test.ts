@@ -501,6 +501,8 @@ test('an embedded store serves https to clients that trust its certificate', asy
   for (const ca of [caFile, authority.cert]) await (await connect(url, { tls: { ca } })).close();
   const other = await connect(url, { tls: { ca: utf8(authority.cert) } });
   assert.equal(await other.get('a'), '1');
+  await using lowLevel = createClient({ endpoints: [url], tls: { ca: authority.cert as never } });
+  assert.equal((await lowLevel.get('a')).count, 1);
   await assert.rejects(connect(url), { code: 'unreachable' });
   await other.close();
   await embedded.close();

@@ -14,6 +14,7 @@ import { type Dispatcher, HedgedCall, type HedgedCallOptions, type Pipeline, typ
 import { ClientError } from './errors.ts';
 import { type CallKind, closedError, toClientError } from './outcome.ts';
 import { combineFailures, isAwaitingExpiry, isLeaderless, isThrottled, mayResendAfterOutage } from './retry-policy.ts';
+import { toBytes } from './key-range.ts';
 import { LinkedSignal } from './linked-signal.ts';
 import { retryAfter } from './retry.ts';
 import { TokenSource, unlessCancelled } from './token-source.ts';
@@ -546,6 +547,8 @@ export class Pool implements Dispatcher, Disposable {
 
 function channelOptions(isSecure: boolean | undefined, tls: TlsOptions | undefined): ChannelOptions {
   if (isSecure === false || (isSecure === undefined && !tls)) return {};
-  const { cert, key, ...rest } = tls ?? {};
-  return { tls: { ...rest, ...(cert !== undefined && key !== undefined && { identity: { cert, key } }) } };
+  const { ca, cert, key, ...rest } = tls ?? {};
+  // A JavaScript caller may pass the text of a PEM file.
+  const identity = cert !== undefined && key !== undefined && { identity: { cert: toBytes(cert), key: toBytes(key) } };
+  return { tls: { ...rest, ...(ca !== undefined && { ca: toBytes(ca) }), ...identity } };
 }
