@@ -27,6 +27,7 @@ export const BOUNDS: ReadonlyMap<string, number> = new Map([
   ['RangeSummaries.#summaries', 256 * 10], // MAX_ENTRIES
   ['UnleasedRanges.#ranges', 256 * 4], // MAX_RANGES
   ['IndexGuard.#slots', 1024 * 4], // SLOTS
+  ['GroupIndex.#removals', 2 * 4096 * 6], // MIN_REMOVALS
   ['Turnover.#chunks', 64 * 6], // MAX_CHUNKS
   ['Turnover.#omissions', 64 * 20], // MAX_OMISSIONS
   ['CallLatency.#histograms', 100 * 12], // The methods of the server.
