@@ -77,6 +77,7 @@ export async function until(what, condition) {
     try {
       if ((await condition()) !== false) return;
     } catch (error) {
+      if (error.message !== cause?.message) fs.appendFileSync(join(work, 'commands.log'), `\nwaiting until ${what}: ${error.message}\n`);
       cause = error;
     }
   }

@@ -1,12 +1,12 @@
 // One container, started with the manual's command.
 import assert from 'node:assert/strict';
-import { GUEST } from '../guest.mjs';
 import { manual, until } from '../host.mjs';
 import { whileWriting } from '../writes.mjs';
 
 export { withImages as disk } from '../disks.mjs';
 
-export const member = { endpoints: [`${GUEST}:2379`] };
+/** The manual publishes the port on the guest's loopback address, which is forwarded to the host's. */
+export const member = { endpoints: ['127.0.0.1:2379'] };
 
 /**
  * Starts the container `member`, and waits until the image's health check passes.
