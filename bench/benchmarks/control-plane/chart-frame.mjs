@@ -47,7 +47,7 @@ const drawLegend = (series, x) => [
   text(x + 28, 24, series.label, `fill="${series.color}" font-size="15" font-weight="600"`),
 ];
 
-/** @type {(y: number, label: string) => string[]} */
+/** @type {(y: number, label: string | number) => string[]} */
 export const drawTick = (y, label) => [
   `<path d="M${PLOT.left} ${y}H${PLOT.right}" stroke="${GRAY}" stroke-opacity="0.3"/>`,
   text(PLOT.left - 8, round(y + 4), label, 'text-anchor="end"'),
