@@ -134,7 +134,7 @@ export class Reader {
     this.#found.bytes = EMPTY;
   }
 
-  /** See `Keyspace.peek`. A lookup of a prefix does not fill the row cache, whose rows are whole. */
+  /** See `Keyspace.peek`. A lookup of a prefix does not fill the row cache, because a reader of headers has its own cache. */
   peek(lookup: PointLookup): Peek | 'unread' | undefined {
     if (this.#find(lookup, !lookup.isPrefixEnough, true) !== undefined) return 'unread';
     return this.#found.exists ? this.#found : undefined;
