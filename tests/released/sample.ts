@@ -2,12 +2,16 @@
 // to that release's check.ts, and the copy must then compile and pass unchanged.
 //
 // If a release adds a stored format, write and check it in sample.ts. Keep every key under `app/`, which the user `app` may access,
-// and import nothing but `distrokv` and Node's modules.
+// and import nothing but the entry points of `distrokv` and Node's modules.
+/// <reference lib="esnext.temporal" />
+/// <reference lib="esnext.date" />
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PermanentError, type Store, type Worker, indexed, json, text } from 'distrokv';
+import { cbor } from 'distrokv/cbor';
 
 const FAR = new Date('2100-01-01T00:00:00Z');
+const DAY = '2027-01-31';
 const RECORDS = 200;
 /** The name of the group needs escaping in a key, and the order of the IDs is not the order of the jobs. */
 const GROUP = 'customers/100%';
@@ -19,6 +23,42 @@ const usersOf = (kv: Store) =>
     version: 1,
     indexes: { email: { key: (user: { email: string }) => user.email, unique: true } },
   });
+
+const meetingsOf = (kv: Store) =>
+  indexed(kv.space('app/meetings/', cbor<{ at: Temporal.Instant; length: Temporal.Duration }>()), {
+    version: 1,
+    indexes: { at: { key: (meeting: { at: Temporal.Instant }) => meeting.at } },
+  });
+
+const plansOf = (kv: Store) => kv.queue('app/plans', text, { steps: true, messages: { paid: text, ended: text } });
+
+/** The old release takes one payment, and sleeps with the next one stored. The new one takes the rest. */
+function workOnPlans(kv: Store, release: 'old' | 'new', signal: AbortSignal): Worker {
+  return plansOf(kv).work(
+    async (_, job) => {
+      const day = await job.step('start', () => Temporal.PlainDate.from(release === 'old' ? DAY : '2000-01-01'));
+      const decline = () => Promise.reject(Object.assign(new PermanentError('declined'), { code: release }));
+      const code = await job.step('card', decline).catch((error: unknown) => (error as { code: string }).code);
+      const seen = [day.add({ days: 1 }).toString(), code];
+      for (let i = 0; i < 3; i++) {
+        seen.push((await job.waitFor(`month ${i}`, ['paid', 'ended'], { timeout: '36500d' }))?.value ?? 'none');
+        if (i === 0) await job.sleep('rest', FAR);
+      }
+      await job.transaction('close', async (tx) => tx.set('app/plan', seen.join(' ')));
+    },
+    { signal, onFailure() {} },
+  );
+}
+
+async function writePlan(kv: Store): Promise<void> {
+  const [plans, stop] = [plansOf(kv), new AbortController()];
+  await plans.send('', { id: 'ada' });
+  for (const messageId of ['first', 'second']) await plans.notify('ada', 'paid', messageId, { messageId });
+  const worker = workOnPlans(kv, 'old', stop.signal);
+  while ((await plans.get('ada'))?.waitingFor === undefined) await sleep(10);
+  stop.abort();
+  await worker.ended;
+}
 
 const ordersOf = (kv: Store) => kv.queue('app/orders', text, { steps: true, messages: { approval: text } });
 
@@ -75,7 +115,12 @@ export async function writeContents(kv: Store): Promise<void> {
   const steps = kv.queue('app/steps', text);
   for (const step of EVENTS) await steps.send(step, { group: GROUP });
 
+  const meetings = meetingsOf(kv);
+  await meetings.migrate();
+  await meetings.set('far', { at: FAR.toTemporalInstant(), length: Temporal.Duration.from({ milliseconds: 1500 }) });
+
   await writeOrders(kv);
+  await writePlan(kv);
 }
 
 export async function checkContents(kv: Store): Promise<void> {
@@ -85,6 +130,31 @@ export async function checkContents(kv: Store): Promise<void> {
   await checkGroup(kv);
   await checkGeneratedIds(kv);
   await checkOrders(kv);
+  await checkPlan(kv);
+  await checkMeetings(kv);
+}
+
+async function checkPlan(kv: Store): Promise<void> {
+  const [plans, stop] = [plansOf(kv), new AbortController()];
+  // Both IDs are remembered, so neither payment counts again.
+  for (const messageId of ['first', 'second']) await plans.notify('ada', 'paid', messageId, { messageId });
+  await plans.notify('ada', 'ended', 'last');
+  const worker = workOnPlans(kv, 'new', stop.signal);
+  await plans.runNow('ada');
+  await plans.wait('ada');
+  stop.abort();
+  await worker.ended;
+  assert.equal(await kv.get('app/plan'), '2027-02-01 old first second last');
+}
+
+async function checkMeetings(kv: Store): Promise<void> {
+  const meetings = meetingsOf(kv);
+  await meetings.migrate();
+  const found = await meetings.by.at.list({ gte: FAR.toTemporalInstant() }).toArray();
+  assert.deepEqual(
+    found.map(([id, { at, length }]) => [id, at.epochMilliseconds, length.milliseconds]),
+    [['far', FAR.getTime(), 1500]],
+  );
 }
 
 async function checkOrders(kv: Store): Promise<void> {

@@ -5,6 +5,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, open } from 'distrokv';
+import { createNodeEnv } from 'distrokv/lsm';
+import { DirectoryBackupTarget } from 'distrokv/server';
 import { writeContents } from '../released/sample.ts';
 import { Distrokv, LONG_TIMEOUTS, READY, freePorts, outputOf, repository, temporaryDirectory } from './cluster.ts';
 import { waitUntil } from './wait.ts';
@@ -17,11 +19,12 @@ export async function recordRelease(target: string): Promise<void> {
   const directory = temporaryDirectory();
   try {
     await writeEmbedded(path.join(directory, 'embedded'));
+    await writeLinkedBackup(directory);
     await restoreEmptyStore(directory);
     fs.writeFileSync(path.join(directory, 'peer-secret'), 'the secret of the recorded member', { mode: 0o600 });
-    const flags = ['--data-dir', 'server', '--backup-to', 'backups', '--peer-secret-file', 'peer-secret'];
+    const flags = ['--data-dir', 'server', '--backup-to', 'backups', '--backup-keep', '876000h', '--peer-secret-file', 'peer-secret'];
     await withMember(directory, flags, (url) => fillMember(url, directory));
-    const contents = ['embedded', 'server', 'backups', 'snapshot.db'];
+    const contents = ['embedded', 'server', 'backups', 'linked', 'snapshot.db'];
     // The pipe takes tar's notice that it leaves out the sockets of the killed member's locks.
     execFileSync('tar', ['-czf', path.resolve(target, 'data.tar.gz'), ...contents], { cwd: directory, stdio: 'pipe' });
   } finally {
@@ -30,8 +33,35 @@ export async function recordRelease(target: string): Promise<void> {
 }
 
 async function writeEmbedded(directory: string): Promise<void> {
-  await using kv = await open(directory);
+  await using kv = await open(directory, { history: '36500d' });
   await writeContents(kv);
+}
+
+/** Two runs of a store that restores itself. The target is copied while the second run's base backup has only its link. */
+async function writeLinkedBackup(cwd: string): Promise<void> {
+  const to = path.join(cwd, 'live');
+  {
+    await using kv = await open(path.join(cwd, 'first-run'), { backup: { to, restore: true }, history: '36500d' });
+    await writeContents(kv);
+  }
+  const copied = Promise.withResolvers<void>();
+  const uploads: Promise<void>[] = [];
+  let isCopying = false;
+  class HeldTarget extends DirectoryBackupTarget {
+    override async put(name: string, bytes: Uint8Array): Promise<void> {
+      if (isCopying || /\.\d{6}$/.test(name)) await copied.promise;
+      const upload = super.put(name, bytes);
+      uploads.push(upload);
+      await upload;
+    }
+  }
+  const backup = { to: new HeldTarget(createNodeEnv(), to), restore: true };
+  await using kv = await open(path.join(cwd, 'second-run'), { backup, history: '36500d' });
+  await kv.set('app/linked', 'last');
+  isCopying = true;
+  await Promise.all(uploads);
+  fs.cpSync(to, path.join(cwd, 'linked'), { recursive: true });
+  copied.resolve();
 }
 
 /** A store that has been restored records the revisions that it has skipped. */
