@@ -72,17 +72,7 @@ const commands = {
   },
   build: { description: 'install dependencies and compile changed files', action: async () => {} },
   lint: { description: 'check formatting, lint rules, import rules and the types of scripts', action: lint },
-  format: {
-    description: 'format all files with Prettier',
-    action: (context) =>
-      runScript(context, 'node_modules/prettier/bin/prettier.cjs', [
-        '--write',
-        '--log-level=warn',
-        '--cache',
-        '--cache-location=.cache/prettier',
-        '.',
-      ]),
-  },
+  format: { description: 'format all files', action: (context) => runScript(context, 'node_modules/oxfmt/bin/oxfmt', []) },
   sim: {
     description: 'run the deterministic simulator: `sim -- --seed N` replays one seed, `sim -- --seeds N` runs N seeds',
     action: (context, args) => runScript(context, 'packages/sim/dist/host/main.js', args),

@@ -11,7 +11,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 
 /**
- * Matches `import … from 'x'`, `export … from 'x'`, `import 'x'` and `import('x')` as Prettier formats them. A backtick
+ * Matches `import … from 'x'`, `export … from 'x'`, `import 'x'` and `import('x')` as oxfmt formats them. A backtick
  * ends a match, so that it cannot run from an exported declaration into a code example in a comment.
  */
 const importPattern = /^(?:import|export)\s(?:[^'";`]*?\sfrom\s)?'([^']+)'|\bimport\('([^']+)'\)/gm;

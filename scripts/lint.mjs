@@ -9,8 +9,7 @@ export async function lint({ root }) {
     const { code } = await run(process.execPath, [`${root}/node_modules/${script}`, ...args], { cwd: root });
     if (code !== 0) failed.push(`${name} (${advice})`);
   };
-  const prettierArgs = ['--check', '--log-level=warn', '--cache', '--cache-location=.cache/prettier', '.'];
-  await check('formatting', '`npm run format` fixes it', 'prettier/bin/prettier.cjs', prettierArgs);
+  await check('formatting', '`npm run format` fixes it', 'oxfmt/bin/oxfmt', ['--list-different']);
   await check('oxlint', 'see above', 'oxlint/bin/oxlint', ['--report-unused-disable-directives-severity=error']);
   const violations = importViolations(root);
   for (const line of violations) process.stdout.write(`${line}\n`);

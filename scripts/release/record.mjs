@@ -62,7 +62,7 @@ export async function record({ root }) {
   }
   writeFileSync(`${root}/${directory}/README.md`, readmeOf(commit, version));
   for (const [file, text] of lists) writeFileSync(`${root}/${file}`, text);
-  const prettier = [`${root}/node_modules/prettier/bin/prettier.cjs`, '--write', '--log-level=warn', ...lists.keys()];
-  mustSucceed(await run(process.execPath, prettier, { cwd: root }), 'formatting');
+  const format = [`${root}/node_modules/oxfmt/bin/oxfmt`, ...lists.keys()];
+  mustSucceed(await run(process.execPath, format, { cwd: root }), 'formatting');
   log(`recorded ${version} in ${directory}; run \`npm test -- released upgrade\`, and commit the result`);
 }

@@ -48,7 +48,7 @@ test('the product includes the tools of its build, and none of the tests', () =>
   const { packages } = JSON.parse(fs.readFileSync(path.join(repository, 'package-lock.json'), 'utf8')) as { packages: Packages };
   const isTool = (name: string): boolean => packages[`node_modules/${name}`]?.dev === true;
   assert.deepEqual(['typescript', 'rolldown', '@types/node', '@jridgewell/sourcemap-codec'].filter(isTool), []);
-  assert.ok(['puppeteer-core', 'oxlint', 'prettier', '@keyv/test-suite'].every(isTool));
+  assert.ok(['puppeteer-core', 'oxlint', 'oxfmt', '@keyv/test-suite'].every(isTool));
 });
 
 test('before a build, the command says how to build', (t) => {

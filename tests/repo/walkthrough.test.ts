@@ -43,7 +43,7 @@ async function addAndCallCommand(t: TestContext): Promise<void> {
 /** The compiled files keep their times, so that the compiler rebuilds only what the diffs affect. */
 function copyPackages(copy: string): void {
   const filter = (path: string): boolean => !/\.(map|test\.(ts|js|d\.ts))$/.test(path);
-  for (const name of ['packages', 'tsconfig.base.json', 'package.json', '.prettierrc.json'])
+  for (const name of ['packages', 'tsconfig.base.json', 'package.json', '.oxfmtrc.json'])
     cpSync(join(repository, name), join(copy, name), { recursive: true, preserveTimestamps: true, filter });
   mkdirSync(join(copy, 'node_modules/@distrokv'), { recursive: true });
   symlinkSync(join(copy, 'packages/distrokv'), join(copy, 'node_modules/distrokv'), 'junction');

@@ -5,7 +5,18 @@ import { type Module, moduleAt } from './declarations.ts';
 
 /** A `literal` is one of certain strings, such as a duration. A `handle` is an object that is no bag of options. */
 export type Kind =
-  'any' | 'string' | 'literal' | 'number' | 'bigint' | 'boolean' | 'null' | 'function' | 'array' | 'date' | 'handle' | 'options';
+  | 'any'
+  | 'string'
+  | 'literal'
+  | 'number'
+  | 'bigint'
+  | 'boolean'
+  | 'null'
+  | 'function'
+  | 'array'
+  | 'date'
+  | 'handle'
+  | 'options';
 
 /** A parameter or an option. With overloads or a union, it has what any of them accepts. */
 export interface Slot {

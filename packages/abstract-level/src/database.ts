@@ -51,7 +51,8 @@ interface ReadOptions {
 }
 
 type Operation =
-  { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array } | { readonly type: 'del'; readonly key: Uint8Array };
+  | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
+  | { readonly type: 'del'; readonly key: Uint8Array };
 
 interface ClearOptions extends Range {
   readonly limit: number;

@@ -20,7 +20,15 @@ import type { RequestSummary } from './request-summary.ts';
  * - `lost`: a lease, lock or leadership is no longer held.
  */
 export type ClientErrorCode =
-  'invalid-endpoint' | 'unreachable' | 'refused' | 'no-answer' | 'unknown-outcome' | 'cancelled' | 'closed' | 'compacted' | 'lost';
+  | 'invalid-endpoint'
+  | 'unreachable'
+  | 'refused'
+  | 'no-answer'
+  | 'unknown-outcome'
+  | 'cancelled'
+  | 'closed'
+  | 'compacted'
+  | 'lost';
 
 /** `response-timeout` means that the call was sent and its deadline passed. */
 type FailureReason = ConnectionFailure | 'response-timeout';

@@ -47,8 +47,7 @@ async function grpcJsServer(t: TestContext): Promise<number> {
   server.addService(definition, {
     unary(call: grpc.ServerUnaryCall<pb.RangeRequest, pb.RangeResponse>, respond: grpc.sendUnaryData<pb.RangeResponse>) {
       if (call.request.limit === 0) respond({ code: grpc.status.NOT_FOUND, details: 'ключ → 100 %' });
-      else if (call.request.limit === 1)
-        return; // Never responds.
+      else if (call.request.limit === 1) return; // Never responds.
       else respond(null, echoResponse(call.request.limit), Object.assign(new grpc.Metadata(), {}));
     },
     collect(call: grpc.ServerReadableStream<pb.RangeRequest, pb.RangeResponse>, respond: grpc.sendUnaryData<pb.RangeResponse>) {

@@ -197,8 +197,7 @@ export class Receiver<Context> implements FrameSink {
     this.#bodyRemaining = padded ? -1 : length;
     this.#isBodyDone = false;
     this.#dataStream = this.#streamForData(id, length);
-    if (length > 0)
-      core.abuseLimiter.expectUpdates(1); // See `ConnectionCore.newStream`.
+    if (length > 0) core.abuseLimiter.expectUpdates(1); // See `ConnectionCore.newStream`.
     else if (!this.#dataEndsStream) core.chargeFor('empty DATA frames');
   }
 

@@ -4,8 +4,8 @@
 //   node packages/proto/generator/main.mjs           writes the files
 //   node packages/proto/generator/main.mjs --check   fails if the files are out of date
 import { readFile, readdir, writeFile } from 'node:fs/promises';
-import { fileURLToPath } from 'node:url';
-import * as prettier from 'prettier';
+import { format } from 'oxfmt';
+import style from '../../../.oxfmtrc.json' with { type: 'json' };
 import { emitCodec } from './emit-codec.mjs';
 import { emitDescriptors } from './emit-descriptors.mjs';
 import { emitTypes } from './emit-types.mjs';
@@ -18,14 +18,17 @@ const target = new URL('../src/generated/', import.meta.url);
 async function generate() {
   const names = (await readdir(sources)).filter((name) => name.endsWith('.proto')).toSorted();
   const files = await Promise.all(names.map(async (name) => parseProto(await readFile(new URL(name, sources), 'utf8'), name)));
-  const style = await prettier.resolveConfig(fileURLToPath(new URL('kv.ts', target)));
   const generated = new Map();
   for (const file of files) {
     generated.set(`${stem(file)}.ts`, emitTypes(files, file));
     generated.set(`${stem(file)}.codec.ts`, emitCodec(files, file));
   }
   generated.set('descriptors.ts', emitDescriptors(files));
-  for (const [name, source] of generated) generated.set(name, await prettier.format(source, { ...style, parser: 'typescript' }));
+  for (const [name, source] of generated) {
+    const { code, errors } = await format(name, source, style);
+    if (errors.length > 0) throw new Error(`the generated ${name} does not parse: ${errors[0].message}`);
+    generated.set(name, code);
+  }
   return generated;
 }
 

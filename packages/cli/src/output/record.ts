@@ -2,7 +2,15 @@
 import type { etcdserverpb } from '@distrokv/client';
 
 export type RecordValue =
-  string | number | bigint | boolean | Uint8Array | readonly Uint8Array[] | readonly bigint[] | readonly string[] | Rows;
+  | string
+  | number
+  | bigint
+  | boolean
+  | Uint8Array
+  | readonly Uint8Array[]
+  | readonly bigint[]
+  | readonly string[]
+  | Rows;
 
 /** A list of records that have the same fields. */
 export interface Rows {

@@ -1,7 +1,17 @@
 // What a row of the flag table says about a flag, and a function that makes a row for each type of value.
 
 export type FlagGroup =
-  'member' | 'cluster' | 'discovery' | 'backup' | 'TLS' | 'authentication' | 'timing' | 'limits' | 'history' | 'logging' | 'config file';
+  | 'member'
+  | 'cluster'
+  | 'discovery'
+  | 'backup'
+  | 'TLS'
+  | 'authentication'
+  | 'timing'
+  | 'limits'
+  | 'history'
+  | 'logging'
+  | 'config file';
 
 export interface FlagRow {
   /** The placeholder for the value in `--help`, such as "URLS" or "MS". */

@@ -1,6 +1,6 @@
 // Renders the tables of the generated sections in docs/reference/.
 
-/** Renders a Markdown table with its columns padded as Prettier pads them. */
+/** Renders a Markdown table with its columns padded as the formatter pads them. */
 export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const escaped = rows.map((row) => row.map((cell) => cell.replaceAll('|', '\\|')));
   const widths = header.map((_, column) => Math.max(...[header, ...escaped].map((row) => (row[column] ?? '').length), 3));

@@ -25,7 +25,8 @@ export interface S3Options {
    * @defaultValue the `AWS_*` variables, the profile, or the role of the machine
    */
   readonly credentials?:
-    { readonly accessKeyId: string; readonly secretAccessKey: string; readonly sessionToken?: string | undefined } | undefined;
+    | { readonly accessKeyId: string; readonly secretAccessKey: string; readonly sessionToken?: string | undefined }
+    | undefined;
 }
 
 export interface S3Target {

@@ -41,7 +41,8 @@ export class Contents {
 }
 
 export type FileChange =
-  { readonly kind: 'write'; readonly position: number; readonly bytes: Uint8Array } | { readonly kind: 'truncate'; readonly size: number };
+  | { readonly kind: 'write'; readonly position: number; readonly bytes: Uint8Array }
+  | { readonly kind: 'truncate'; readonly size: number };
 
 /** An atomic change to a directory. Each name is added or replaced, or removed if it maps to undefined. */
 export type EntriesChange = ReadonlyMap<string, Node | undefined>;

@@ -133,8 +133,7 @@ export class Shutdown {
     const hasDrained = await this.#endsInTime(this.#drain(deadline, timeoutMs !== undefined));
     this.#phase = 'closed';
     this.#closed.abort(reason);
-    if (hasDrained)
-      for (const { release } of this.claims) release().catch(() => undefined); // If this fails, the lease expires.
+    if (hasDrained) for (const { release } of this.claims) release().catch(() => undefined); // If this fails, the lease expires.
     else
       warn(this.#env, {
         code: 'close-timed-out',

@@ -8,7 +8,8 @@ export interface SiteLinks {
 
 /** The site's build puts these into the page. A playground that is served alone has no pages to link to. */
 export const siteLinks: SiteLinks | undefined = (JSON.parse(document.querySelector('#site-links')?.textContent ?? 'null') ?? undefined) as
-  SiteLinks | undefined;
+  | SiteLinks
+  | undefined;
 
 /** VitePress stores `light`, `dark`, or `auto` for the system's theme. */
 const THEME_KEY = 'vitepress-theme-appearance';

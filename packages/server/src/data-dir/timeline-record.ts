@@ -14,7 +14,14 @@ export const TIMELINE_ID: RegExp = /^[0-9a-f]{32}$/;
  * the previous timeline. `restart` means that a store which restores itself has begun a run on the directory of its last one.
  */
 export type TimelineOrigin =
-  'first-start' | 'restore' | 'snapshot-restore' | 'forced-new-cluster' | 'repair' | 'upgrade' | 'fork' | 'restart';
+  | 'first-start'
+  | 'restore'
+  | 'snapshot-restore'
+  | 'forced-new-cluster'
+  | 'repair'
+  | 'upgrade'
+  | 'fork'
+  | 'restart';
 
 /** How the first leader of a restored cluster raises the revision (`new-history.ts`). */
 export interface RevisionRaise {

@@ -84,7 +84,7 @@ test('a known failure excuses neither another cell nor another violation', () =>
   for (const violation of [late(15_000), 'sweep: call 22 took effect twice']) assert.ok(!knownFailureOf({ name, violation }));
 });
 
-/** Returns a Markdown table as Prettier formats it. */
+/** Returns a Markdown table as the formatter writes it. */
 function tableOf(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const widths = header.map((title, i) => Math.max(title.length, ...rows.map((row) => row[i]?.length ?? 0)));
   const lines = [header, widths.map((width) => '-'.repeat(width)), ...rows];

@@ -25,7 +25,8 @@ export interface IndexedSpaceStatus {
   readonly indexes: readonly { readonly name: string; readonly unique: boolean; readonly state: 'complete' | 'building' | 'invalid' }[];
   /** Undefined unless `migrate` has records to go through. Without `from`, it builds invalid indexes again. */
   readonly migration:
-    { readonly from: number | undefined; readonly isRunning: boolean; readonly done: number; readonly total: number } | undefined;
+    | { readonly from: number | undefined; readonly isRunning: boolean; readonly done: number; readonly total: number }
+    | undefined;
 }
 
 /**

@@ -254,12 +254,10 @@ export class Chain {
     const context = this.#context;
     if (endpoint.expiry === 'none' || !this.#mightSeeExpired(endpoint, request)) return endpoint.handler(request, call, principal);
     const patienceMs = endpoint.isInternal ? Infinity : expiryPatienceMs(call);
-    return this.#expiry
-      [wait](endpoint.expiry(request, principal), call, context.admission.flowOf(call), patienceMs)
-      .then(
-        () => endpoint.handler(request, call, authorize(context, endpoint, request, call)),
-        endpoint.isInternal ? undefined : this.#onBarrierFailure,
-      );
+    return this.#expiry[wait](endpoint.expiry(request, principal), call, context.admission.flowOf(call), patienceMs).then(
+      () => endpoint.handler(request, call, authorize(context, endpoint, request, call)),
+      endpoint.isInternal ? undefined : this.#onBarrierFailure,
+    );
   }
 
   /**
