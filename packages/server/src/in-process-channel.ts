@@ -32,7 +32,10 @@ export class OwnChannel implements Channel {
 
   unary<Request, Response>(method: Method<Request, Response, 'unary'>, request: Request, options?: CallOptions): Promise<Response> {
     const channel = this.#currentChannel();
-    return channel === undefined ? Promise.reject(this.#stoppedError()) : channel.unary(method, request, options);
+    if (channel === undefined) return Promise.reject(this.#stoppedError());
+    return channel.unary(method, request, options).catch((error: unknown) => {
+      throw this.#explained(error, options);
+    });
   }
 
   stream<Request, Response>(
@@ -68,6 +71,13 @@ export class OwnChannel implements Channel {
       this.#channel = member?.connect(this.target);
     }
     return this.#channel;
+  }
+
+  /** A member that fails cancels its calls. Their outcome stays unknown, but their error names the failure. */
+  #explained(error: unknown, options: CallOptions | undefined): unknown {
+    const isDropped = error instanceof GrpcError && error.code === 'cancelled' && options?.signal?.aborted !== true;
+    const failure = isDropped ? this.#failureReason() : undefined;
+    return failure === undefined ? error : new GrpcError('unavailable', failure, { cause: error });
   }
 
   #stoppedError(): GrpcError {

@@ -29,7 +29,7 @@ test('a lone write is one call on the disk, and if that call fails, the store st
 
   const failure = Object.assign(new Error('EIO: i/o error, write'), { code: 'EIO' });
   const failing = t.mock.method(fs, 'writev', (...args: unknown[]) => process.nextTick(args.at(-1) as () => void, failure)).mock;
-  await assert.rejects(warmUp(kv), { maybeApplied: true });
+  await assert.rejects(warmUp(kv), { code: 'unknown-outcome', maybeApplied: true, message: /i\/o error|input\/output error/ });
   failing.restore();
   await assert.rejects(kv.set('key', 'later'), { reason: 'stopped' });
   await kv.close().catch(() => {});
