@@ -55,6 +55,7 @@ interface World {
   /** Starts a process. Its requests fail while `fails` returns true. */
   readonly launch: (prefix: `${string}/`, release: Release, fails?: () => boolean) => Users;
   readonly rollBack: (prefix: string) => Promise<unknown>;
+  readonly sleep: (ms: number) => Promise<void>;
   readonly until: <A>(work: Promise<A>) => Promise<A>;
 }
 
@@ -84,7 +85,13 @@ async function setUpWorld(t: TestContext): Promise<World> {
     return indexed(storeOn(client, { env, close: async () => {} }).space(prefix, json<User>()), release);
   };
   const operator = storeOn(admin, { env, close: async () => {} });
-  return { admin, launch, rollBack: (prefix) => rollBack(operator, utf8(prefix)), until: (work) => time.until(work) };
+  return {
+    admin,
+    launch,
+    rollBack: (prefix) => rollBack(operator, utf8(prefix)),
+    sleep: (ms) => env.timers.sleep(ms),
+    until: (work) => time.until(work),
+  };
 }
 
 /** One space, on which the old release is running. */
@@ -145,8 +152,6 @@ class Trial {
         return this.#use({ ...OLD, version: version + 1 });
       }
       assert.match(error.message, new RegExp(`distrokv index rollback "${this.#name}/"`));
-      // A migrator that has crashed counts as alive for five seconds.
-      await this.#world.admin.delete(`${this.#name}.index/running/`, { prefix: true });
       await this.#world.rollBack(`${this.#name}/`);
       return this.#use(OLD);
     }
@@ -242,3 +247,19 @@ for (const [name, change] of Object.entries(CHANGES)) {
     }
   });
 }
+
+test('a rollback is refused if a migrator renews its key, or if that key does not expire', async (t) => {
+  const { admin, launch, rollBack, sleep, until } = await setUpWorld(t);
+  const [key, refusal] = ['live.index/running/other', { code: 'refused', message: /a process is migrating it to version 1/ }];
+  const renewOnce = async (): Promise<void> => {
+    await sleep(1500);
+    await admin.put(key, '');
+    await sleep(2000);
+    await admin.delete(key);
+  };
+  await until(launch('live/', OLD).migrate());
+  await until(admin.put(key, ''));
+  await until(assert.rejects(rollBack('live/'), refusal));
+  await until(Promise.all([assert.rejects(rollBack('live/'), refusal), renewOnce()]));
+  await until(rollBack('live/'));
+});

@@ -129,7 +129,7 @@ export async function rollBack(store: Store, prefix: Uint8Array): Promise<{ read
       );
     if (next === 'unrecorded') throw refuse(`an earlier release has migrated it, and has not recorded what it replaced; ${wayOn}`);
     if (next === 'undone') throw refuse(`its last migration has been undone already; to go back further, ${wayOn}`);
-    if (await table.migrators.isAnyAlive({})) throw refuse(`a process is migrating it to version ${version}; stop that build first`);
+    if (await table.migrators.isAnyRenewing()) throw refuse(`a process is migrating it to version ${version}; stop that build first`);
     if (!(await table.store(view, next, {}, [table.migrators.noneAlive]))) continue;
     // If the definition changes meanwhile, the process that has changed it deletes the rest.
     await dropAll(table).catch(ignoreSuperseded);

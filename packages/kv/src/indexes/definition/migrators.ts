@@ -9,6 +9,8 @@ import { type Condition, type Write, commit, nothingNewer } from '../../spaces/c
 
 const EXPIRY = { ttlMs: 5000, wallClock: false, expiresAtMs: 0 } as const;
 const RENEW_MS = 1000;
+/** A key that lasts this long without a renewal is on a store that cannot expire it at the moment. */
+const PATIENCE_MS = 4 * EXPIRY.ttlMs;
 
 export class Migrators {
   readonly #session: Session;
@@ -28,6 +30,23 @@ export class Migrators {
   async isAnyAlive(call: Call): Promise<boolean> {
     const [session, { key, rangeEnd }] = [this.#session, this.#range];
     return (await session.read(call, (signal) => session.client.get(key, { rangeEnd, countOnly: true, ...signal }))).count > 0;
+  }
+
+  /**
+   * Like `isAnyAlive`, but waits for the key of a crashed migrator to expire, unless a renewal shows that one is running. Keys expire
+   * only while the store runs, so a command that opens a closed store would otherwise find the same key every time.
+   */
+  async isAnyRenewing(): Promise<boolean> {
+    const [session, { key, rangeEnd }] = [this.#session, this.#range];
+    let firstRevision: number | undefined;
+    for (let waitedMs = 0; waitedMs < PATIENCE_MS; waitedMs += RENEW_MS) {
+      const { kvs } = await session.read({}, (signal) => session.client.get(key, { rangeEnd, keysOnly: true, ...signal }));
+      if (kvs.length === 0) return false;
+      const revision = Math.max(...kvs.map(({ modRevision }) => modRevision));
+      if (revision > (firstRevision ??= revision)) return true;
+      await session.env.timers.sleep(RENEW_MS);
+    }
+    return true;
   }
 
   /** Counts this process as a migrator until it calls the result, which never rejects. */
