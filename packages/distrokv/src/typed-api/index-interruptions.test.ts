@@ -263,3 +263,17 @@ test('a rollback is refused if a migrator renews its key, or if that key does no
   await until(Promise.all([assert.rejects(rollBack('live/'), refusal), renewOnce()]));
   await until(rollBack('live/'));
 });
+
+test('a rollback that waits for a crashed migrator does not undo a migration that runs meanwhile', async (t) => {
+  const { admin, launch, rollBack, sleep, until } = await setUpWorld(t);
+  const [key, next] = ['live.index/running/other', launch('live/', { version: 2, indexes: { email, tag, rank } })];
+  const migrateMeanwhile = async (): Promise<void> => {
+    await sleep(100);
+    await admin.delete(key);
+    await next.migrate();
+  };
+  await until(launch('live/', OLD).migrate());
+  await until(admin.put(key, ''));
+  await until(Promise.all([assert.rejects(rollBack('live/'), { code: 'refused', message: /meanwhile/ }), migrateMeanwhile()]));
+  await until(next.set('a', user('a@', { rank: 1 })));
+});

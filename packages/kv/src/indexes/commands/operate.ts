@@ -116,25 +116,23 @@ async function migrationOf(table: AnyTable, { previous }: State): Promise<Indexe
 export async function rollBack(store: Store, prefix: Uint8Array): Promise<{ readonly undone: number } & IndexedSpaceStatus> {
   const table = tableOf(store, prefix);
   const refuse = (reason: string): KvError => new KvError('refused', `cannot roll back ${quote(prefix)}: ${reason}`);
-  for (;;) {
-    const view = await table?.load({});
-    if (table === undefined || view?.state === undefined)
-      throw refuse('it is not an indexed space, whose prefix ends in "/"; "distrokv index list" shows them');
-    const { version } = view.state;
-    const next = rolledBack(view.state);
-    const wayOn = `deploy the previous build without its rewrite, if it has one, and with its version raised to ${version + 1}`;
-    if (next === 'rewritten')
-      throw refuse(
-        `version ${version} has a rewrite, and its records cannot get their old form back; if it can read the new one, ${wayOn}`,
-      );
-    if (next === 'unrecorded') throw refuse(`an earlier release has migrated it, and has not recorded what it replaced; ${wayOn}`);
-    if (next === 'undone') throw refuse(`its last migration has been undone already; to go back further, ${wayOn}`);
-    if (await table.migrators.isAnyRenewing()) throw refuse(`a process is migrating it to version ${version}; stop that build first`);
-    if (!(await table.store(view, next, {}, [table.migrators.noneAlive]))) continue;
-    // If the definition changes meanwhile, the process that has changed it deletes the rest.
-    await dropAll(table).catch(ignoreSuperseded);
-    return { undone: version, ...((await statusOf(store, prefix)) as IndexedSpaceStatus) };
-  }
+  const view = await table?.load({});
+  if (table === undefined || view?.state === undefined)
+    throw refuse('it is not an indexed space, whose prefix ends in "/"; "distrokv index list" shows them');
+  const { version } = view.state;
+  const next = rolledBack(view.state);
+  const wayOn = `deploy the previous build without its rewrite, if it has one, and with its version raised to ${version + 1}`;
+  if (next === 'rewritten')
+    throw refuse(`version ${version} has a rewrite, and its records cannot get their old form back; if it can read the new one, ${wayOn}`);
+  if (next === 'unrecorded') throw refuse(`an earlier release has migrated it, and has not recorded what it replaced; ${wayOn}`);
+  if (next === 'undone') throw refuse(`its last migration has been undone already; to go back further, ${wayOn}`);
+  if (await table.migrators.isAnyRenewing()) throw refuse(`a process is migrating it to version ${version}; stop that build first`);
+  // The operator has asked to undo the state of that moment, and not whatever a running process has stored since.
+  if (!(await table.store(view, next, {}, [table.migrators.noneAlive])))
+    throw refuse('another process has changed its indexes meanwhile; stop that build, and check "distrokv index list"');
+  // If the definition changes meanwhile, the process that has changed it deletes the rest.
+  await dropAll(table).catch(ignoreSuperseded);
+  return { undone: version, ...((await statusOf(store, prefix)) as IndexedSpaceStatus) };
 }
 
 async function dropAll(table: AnyTable): Promise<void> {
