@@ -127,7 +127,7 @@ export const LINES: Readonly<Record<string, readonly (Line | string)[] | string>
   'backup verify': [varying('backup verify @/backup', BACKUP)],
   'backup prune': [offline('backup prune @/backup --keep 1h', BACKUP)],
   'backup get': [{ words: 'backup get @/backup app/key', isOffline: true, ...BACKUP }],
-  'backup put': [varying('backup put @/backup app/ --prefix --drop-leases', { before: 'put app/other value', ...BACKUP })],
+  'backup put': [varying('backup put @/backup app/ --prefix', { before: 'put app/other value', ...BACKUP })],
   'backup promote': 'a standby applies the log as `restore` does, and promoting it only writes a new identity',
   repair: [offline('repair @/stopped --yes')],
   'lsm inspect': [offline('lsm inspect @/stopped')],
